@@ -19,9 +19,9 @@ mod fold;
 mod numbers;
 pub mod packages;
 mod rows;
+mod ruling;
 mod state;
 mod text;
-mod verdict;
 
 pub use clock::{BELIEVED_AFTER, LedgerClock, SET_BY_MAX};
 pub use command::{Actor, Command, CommandBody, CommandId, IdempotencyKey};
@@ -30,9 +30,9 @@ pub use event::{Event, EventBody, Origin};
 pub use fold::{Applied, Draft, FOLD_VERSION, REMEMBERED_FOR_NANOS};
 pub use numbers::{Expected, RevisionNumber, Sequence, Version};
 pub use rows::{Answer, Change, Key, PathUse, Row, Rows, Stored, StreamHead, Unnamed, UsedBlob};
+pub use ruling::Refusal;
 pub use state::State;
 pub use text::{Digest, NotADigest, TEXT_WITHIN_BYTES_MAX, Text};
-pub use verdict::Refusal;
 
 #[cfg(test)]
 mod laws;

@@ -4,7 +4,7 @@ use super::command::{Command, CommandBody, CommandId};
 use super::event::{Event, EventBody, Origin};
 use super::numbers::Sequence;
 use super::rows::{self, Rows};
-use super::verdict::{Refusal, Times, Verdict};
+use super::ruling::{Refusal, Ruling, Times};
 use super::{directives, packages};
 use crate::timestamp::UnixNanos;
 
@@ -48,10 +48,10 @@ pub fn decide<State: Rows>(state: &State, command: &Command, now: UnixNanos) -> 
         }
     };
     Ok(match (judged, &command.id) {
-        (Verdict::Refused(refusal), _) => Decision::Refused(refusal),
-        (Verdict::Event(body), _) => Decision::Event(Event { sequence, origin, body }),
-        (Verdict::AlreadyDone(by), CommandId::Drawn(_)) => Decision::Done { by },
-        (Verdict::AlreadyDone(by), CommandId::Given(_)) => {
+        (Ruling::Refused(refusal), _) => Decision::Refused(refusal),
+        (Ruling::Event(body), _) => Decision::Event(Event { sequence, origin, body }),
+        (Ruling::AlreadyDone(by), CommandId::Drawn(_)) => Decision::Done { by },
+        (Ruling::AlreadyDone(by), CommandId::Given(_)) => {
             Decision::Event(Event { sequence, origin, body: EventBody::FoundDone { by } })
         }
     })

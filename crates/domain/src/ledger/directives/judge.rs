@@ -12,8 +12,8 @@ use super::pull_request_url::PullRequestUrl;
 use crate::ledger::event::EventBody;
 use crate::ledger::numbers::{Expected, RevisionNumber, Sequence, Version};
 use crate::ledger::rows::{self, Rows};
+use crate::ledger::ruling::{Refusal, Ruling};
 use crate::ledger::text::Text;
-use crate::ledger::verdict::{Refusal, Verdict};
 use crate::planted::{self, Bug};
 use crate::timestamp::UnixNanos;
 
@@ -23,7 +23,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
     command: &Command,
     event: Sequence,
     now: UnixNanos,
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     match command {
         Command::Put { id, content, expected } => {
             let before = rows::directive(state, id)?;
@@ -34,11 +34,11 @@ pub(in crate::ledger) fn judge<State: Rows>(
         Command::Patch { id, patch, expected } => {
             let before = rows::directive(state, id)?;
             let Some(present) = before.as_ref().filter(|directive| !directive.is_retired) else {
-                return Ok(Verdict::Refused(absent(before.as_ref())));
+                return Ok(Ruling::Refused(absent(before.as_ref())));
             };
             let wanted = NewContent::of(present).patched(patch);
             if matches!(patch.branch, Some(Some(_))) && wanted.pull_request.is_none() {
-                return Ok(Verdict::Refused(Refusal::BranchAlone));
+                return Ok(Ruling::Refused(Refusal::BranchAlone));
             }
             write(state, id, before.as_ref(), wanted, (expected, WriteKind::Patch), (event, now))
         }
@@ -47,21 +47,21 @@ pub(in crate::ledger) fn judge<State: Rows>(
             let Some(present) = before.as_ref().filter(|directive| !directive.is_retired) else {
                 return Ok(match before {
                     // Already retired: a retry without an idempotency key.
-                    Some(retired) => Verdict::AlreadyDone(retired.written_by),
-                    None => Verdict::Refused(Refusal::NotThere),
+                    Some(retired) => Ruling::AlreadyDone(retired.written_by),
+                    None => Ruling::Refused(Refusal::NotThere),
                 });
             };
             if let Some(refusal) = refusal_of(expected, Some(present)) {
-                return Ok(Verdict::Refused(refusal));
+                return Ok(Ruling::Refused(refusal));
             }
             let (version, is_retired) = (present.version.next(), true);
             let directive = Directive { version, is_retired, written_by: event, written_at: now, ..present.clone() };
             Ok(happened(Event::Retired { directive: Box::new(directive) }))
         }
         Command::ReportPullRequest { url, state: reported } => Ok(match named_pull_request(state, url)? {
-            None => Verdict::Refused(Refusal::NotThere),
-            Some(PullRequest { state, since, .. }) if state == *reported => Verdict::AlreadyDone(since),
-            Some(PullRequest { state: PullRequestState::Merged, .. }) => Verdict::Refused(Refusal::Merged),
+            None => Ruling::Refused(Refusal::NotThere),
+            Some(PullRequest { state, since, .. }) if state == *reported => Ruling::AlreadyDone(since),
+            Some(PullRequest { state: PullRequestState::Merged, .. }) => Ruling::Refused(Refusal::Merged),
             Some(_) => happened(Event::PullRequestReported { url: url.clone(), state: *reported }),
         }),
         Command::RecordPullRequest(report) => record(state, report),
@@ -73,7 +73,7 @@ fn named_pull_request<State: Rows>(state: &State, url: &PullRequestUrl) -> Resul
 }
 
 /// Judges a report of any pull request, also of one that no directive has named.
-fn record<State: Rows>(state: &State, report: &Report) -> Result<Verdict, State::Error> {
+fn record<State: Rows>(state: &State, report: &Report) -> Result<Ruling, State::Error> {
     let seen = |is_other_state, forgets_oldest| {
         happened(Event::PullRequestSeen { report: report.clone(), is_other_state, forgets_oldest })
     };
@@ -84,9 +84,9 @@ fn record<State: Rows>(state: &State, report: &Report) -> Result<Verdict, State:
     // After a merge no order of reports matters, so the event that older versions know is enough.
     let says_more = report.state != PullRequestState::Merged && (report.updated_at, report.repository) != (None, None);
     Ok(match known.news(report) {
-        News::Nothing => Verdict::AlreadyDone(known.since),
-        News::Merged => Verdict::Refused(Refusal::Merged),
-        News::OtherRepository => Verdict::Refused(Refusal::NotThere),
+        News::Nothing => Ruling::AlreadyDone(known.since),
+        News::Merged => Ruling::Refused(Refusal::Merged),
+        News::OtherRepository => Ruling::Refused(Refusal::NotThere),
         News::State if known.is_named() && !says_more => {
             happened(Event::PullRequestReported { url: report.url.clone(), state: report.state })
         }
@@ -95,8 +95,8 @@ fn record<State: Rows>(state: &State, report: &Report) -> Result<Verdict, State:
     })
 }
 
-const fn happened(event: Event) -> Verdict {
-    Verdict::Event(EventBody::Directives(event))
+const fn happened(event: Event) -> Ruling {
+    Ruling::Event(EventBody::Directives(event))
 }
 
 const fn absent(before: Option<&Directive>) -> Refusal {
@@ -158,21 +158,21 @@ fn write<State: Rows>(
     wanted: NewContent,
     (expected, kind): (&Expected, WriteKind),
     (event, now): (Sequence, UnixNanos),
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     let present = before.filter(|directive| !directive.is_retired);
     if let Some(refusal) = refusal_of(expected, present) {
-        return Ok(Verdict::Refused(refusal));
+        return Ok(Ruling::Refused(refusal));
     }
     if let Some(present) = present {
         if NewContent::of(present) == wanted {
-            return Ok(Verdict::AlreadyDone(present.written_by));
+            return Ok(Ruling::AlreadyDone(present.written_by));
         }
         let overwrites = match kind {
             WriteKind::Put => true,
             WriteKind::Patch => present.goal != wanted.goal,
         };
         if overwrites && *expected == Expected::Unsaid {
-            return Ok(Verdict::Refused(Refusal::Unconditional { present: present.version }));
+            return Ok(Ruling::Refused(Refusal::Unconditional { present: present.version }));
         }
     }
     let raised = wanted.pull_request.as_ref();
@@ -200,7 +200,7 @@ fn write<State: Rows>(
         let is_frozen = revisions.iter().any(|(frozen, _)| frozen == id);
         if !is_frozen || planted::has(Bug::ClaimedTwice) {
             if revisions.len() == PULL_REQUEST_REVISIONS_MAX {
-                return Ok(Verdict::Refused(Refusal::PullRequestFull));
+                return Ok(Ruling::Refused(Refusal::PullRequestFull));
             }
             directive.revisions = directive.revisions.next();
             directive

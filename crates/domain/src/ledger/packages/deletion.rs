@@ -10,7 +10,7 @@ use super::retention::replaced;
 use crate::ledger::event::{self, EventBody};
 use crate::ledger::numbers::Sequence;
 use crate::ledger::rows::{self, Change, Key, Row, Rows};
-use crate::ledger::verdict::{Refusal, Verdict};
+use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
 /// Since when the files of a deleted package may go: before any time that a clock shows.
@@ -22,14 +22,14 @@ pub(super) fn judge<State: Rows>(
     id: PackageId,
     event: Sequence,
     now: UnixNanos,
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     if let Some(deleted) = rows::deleted_package(state, id)? {
-        return Ok(Verdict::AlreadyDone(deleted.deleted_by));
+        return Ok(Ruling::AlreadyDone(deleted.deleted_by));
     }
     Ok(match rows::package(state, id)? {
-        None => Verdict::Refused(Refusal::NotThere),
-        Some(Package { hold: Some(_), .. }) => Verdict::Refused(Refusal::Held),
-        Some(package) => Verdict::Event(EventBody::Packages(Event::Deleted(Box::new(DeletedPackage {
+        None => Ruling::Refused(Refusal::NotThere),
+        Some(Package { hold: Some(_), .. }) => Ruling::Refused(Refusal::Held),
+        Some(package) => Ruling::Event(EventBody::Packages(Event::Deleted(Box::new(DeletedPackage {
             id,
             name: package.name,
             manifest: package.finalized.map(|finalized| finalized.manifest_digest),

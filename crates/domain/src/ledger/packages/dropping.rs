@@ -11,7 +11,7 @@ use super::retention::replaced;
 use super::{Event, blob_uses};
 use crate::ledger::event::{self, EventBody};
 use crate::ledger::rows::{self, Change, Key, Rows};
-use crate::ledger::verdict::{Refusal, Verdict};
+use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
 /// The most files that one event drops: it names them all.
@@ -23,17 +23,17 @@ pub(super) fn judge<State: Rows>(
     package: &Package,
     paths: &BTreeSet<RelativePath>,
     now: UnixNanos,
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     let is_due = package.files_until.is_some_and(|until| until <= now);
     if !is_due || (paths.is_empty() && package.files > 0) || paths.len() > DROPPED_AT_ONCE {
-        return Ok(Verdict::Refused(Refusal::NotDue));
+        return Ok(Ruling::Refused(Refusal::NotDue));
     }
     let mut released = Vec::new();
     for path in paths {
-        let Some(file) = rows::file(state, package.id, path)? else { return Ok(Verdict::Refused(Refusal::NotThere)) };
+        let Some(file) = rows::file(state, package.id, path)? else { return Ok(Ruling::Refused(Refusal::NotThere)) };
         released.push(file.blob.digest);
     }
-    Ok(Verdict::Event(EventBody::Packages(Event::FilesDropped {
+    Ok(Ruling::Event(EventBody::Packages(Event::FilesDropped {
         package: package.id,
         paths: paths.iter().cloned().collect(),
         bytes: blob_uses::unreferenced_after(state, released.into_iter())?,

@@ -9,7 +9,7 @@ use super::{Event, blob_uses, deletion, dropping, retention, upload_rules};
 use crate::ledger::event::EventBody;
 use crate::ledger::numbers::{Sequence, Version};
 use crate::ledger::rows::{self, PathUse, Rows};
-use crate::ledger::verdict::{Refusal, Times, Verdict};
+use crate::ledger::ruling::{Refusal, Ruling, Times};
 
 /// Judges a command, whose event would be this one.
 pub(in crate::ledger) fn judge<State: Rows>(
@@ -17,12 +17,12 @@ pub(in crate::ledger) fn judge<State: Rows>(
     command: &Command,
     event: Sequence,
     times: Times,
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     Ok(match command {
         Command::Create { id, content, expires_at } => {
             if rows::package(state, *id)?.is_some() || rows::deleted_package(state, *id)?.is_some() {
                 // The random id collides. The node draws another one.
-                return Ok(Verdict::Refused(Refusal::IdTaken));
+                return Ok(Ruling::Refused(Refusal::IdTaken));
             }
             let content = content.clone();
             happened(Event::Created(Box::new(Package {
@@ -45,11 +45,11 @@ pub(in crate::ledger) fn judge<State: Rows>(
             })))
         }
         Command::AddFile { package, file, kept_since } => match open_package(state, *package)? {
-            Err(refusal) => Verdict::Refused(refusal),
+            Err(refusal) => Ruling::Refused(refusal),
             Ok(found) => match path_refusal(state, &found, &file.path)? {
-                Some(refusal) => Verdict::Refused(refusal),
+                Some(refusal) => Ruling::Refused(refusal),
                 None if blob_uses::may_be_dropped(state, &file.blob.digest, *kept_since)? => {
-                    Verdict::Refused(Refusal::BytesDropped)
+                    Ruling::Refused(Refusal::BytesDropped)
                 }
                 None => happened(Event::FileIngested(Box::new(File {
                     package: *package,
@@ -64,11 +64,9 @@ pub(in crate::ledger) fn judge<State: Rows>(
             },
         },
         Command::Finalize { package, provenance, version, manifest } => match open_package(state, *package)? {
-            Err(refusal) => Verdict::Refused(refusal),
+            Err(refusal) => Ruling::Refused(refusal),
             // A file was added meanwhile, and the manifest lacks it.
-            Ok(found) if found.version != *version => {
-                Verdict::Refused(Refusal::OtherVersion { present: found.version })
-            }
+            Ok(found) if found.version != *version => Ruling::Refused(Refusal::OtherVersion { present: found.version }),
             Ok(_) => happened(Event::Finalized {
                 package: *package,
                 manifest: Manifest::clone(manifest),
@@ -77,19 +75,19 @@ pub(in crate::ledger) fn judge<State: Rows>(
         },
         Command::ChangeRetention { package, change } => match rows::package(state, *package)? {
             Some(package) => retention::judge(state, &package, change, times.clock)?,
-            None => Verdict::Refused(Refusal::NotThere),
+            None => Ruling::Refused(Refusal::NotThere),
         },
         Command::Delete(package) => deletion::judge(state, *package, event, times.event)?,
         Command::DropFiles { package, paths } => match rows::package(state, *package)? {
             Some(package) => dropping::judge(state, &package, paths, times.clock)?,
-            None => Verdict::Refused(Refusal::NotThere),
+            None => Ruling::Refused(Refusal::NotThere),
         },
         Command::Upload(command) => upload_rules::judge(state, command, times)?,
     })
 }
 
-const fn happened(event: Event) -> Verdict {
-    Verdict::Event(EventBody::Packages(event))
+const fn happened(event: Event) -> Ruling {
+    Ruling::Event(EventBody::Packages(event))
 }
 
 /// A package that is not closed.

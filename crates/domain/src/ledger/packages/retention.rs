@@ -8,7 +8,7 @@ use super::facet::Facet;
 use super::package::{Package, Retention};
 use crate::ledger::event::{self, EventBody};
 use crate::ledger::rows::{Change, Key, Row, Rows};
-use crate::ledger::verdict::{Refusal, Verdict};
+use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
 /// Judges the change of a package.
@@ -17,12 +17,12 @@ pub(super) fn judge<State: Rows>(
     package: &Package,
     wanted: &Retention,
     now: UnixNanos,
-) -> Result<Verdict, State::Error> {
+) -> Result<Ruling, State::Error> {
     let exists = match wanted {
         Retention::Restored { .. } => package.is_expired() && has_all_files(state, package)?,
         _ => !package.is_expired(),
     };
-    Ok(if exists { judge_present(package, wanted, now) } else { Verdict::Refused(Refusal::NotThere) })
+    Ok(if exists { judge_present(package, wanted, now) } else { Ruling::Refused(Refusal::NotThere) })
 }
 
 /// Whether all files of an expired package are there yet: nothing has changed it since it expired.
@@ -32,11 +32,11 @@ fn has_all_files<State: Rows>(state: &State, package: &Package) -> Result<bool, 
     Ok(state.origin(package.changed_by)?.is_some_and(|last| last.command_digest == expiry))
 }
 
-fn judge_present(package: &Package, wanted: &Retention, now: UnixNanos) -> Verdict {
+fn judge_present(package: &Package, wanted: &Retention, now: UnixNanos) -> Ruling {
     let is_unchanged = match wanted {
         Retention::Extended { expires_at, .. } | Retention::Restored { expires_at, .. } => {
             if package.expires_at.is_none_or(|present| present >= *expires_at) {
-                return Verdict::Refused(Refusal::NotLater { present: package.expires_at });
+                return Ruling::Refused(Refusal::NotLater { present: package.expires_at });
             }
             false
         }
@@ -44,15 +44,15 @@ fn judge_present(package: &Package, wanted: &Retention, now: UnixNanos) -> Verdi
         Retention::Released => package.hold.is_none(),
         Retention::Expired { .. } => {
             if package.due_at().is_none_or(|due| due > now) {
-                return Verdict::Refused(Refusal::NotDue);
+                return Ruling::Refused(Refusal::NotDue);
             }
             false
         }
     };
     if is_unchanged {
-        return Verdict::AlreadyDone(package.changed_by);
+        return Ruling::AlreadyDone(package.changed_by);
     }
-    Verdict::Event(EventBody::Packages(Event::RetentionChanged { package: package.id, change: wanted.clone() }))
+    Ruling::Event(EventBody::Packages(Event::RetentionChanged { package: package.id, change: wanted.clone() }))
 }
 
 /// The row changes for a change of retention.

@@ -7,17 +7,13 @@ use super::upload::{Upload, UploadCommand, UploadEvent};
 use super::{Event, blob_uses};
 use crate::ledger::event::{self, EventBody};
 use crate::ledger::rows::{self, Change, Key, Row, Rows};
-use crate::ledger::verdict::{Refusal, Times, Verdict};
+use crate::ledger::ruling::{Refusal, Ruling, Times};
 use crate::timestamp::UnixNanos;
 
 /// Judges a command.
-pub(super) fn judge<State: Rows>(
-    state: &State,
-    command: &UploadCommand,
-    times: Times,
-) -> Result<Verdict, State::Error> {
-    let refused = |refusal| Ok(Verdict::Refused(refusal));
-    let happened = |event| Ok(Verdict::Event(EventBody::Packages(Event::Upload(event))));
+pub(super) fn judge<State: Rows>(state: &State, command: &UploadCommand, times: Times) -> Result<Ruling, State::Error> {
+    let refused = |refusal| Ok(Ruling::Refused(refusal));
+    let happened = |event| Ok(Ruling::Event(EventBody::Packages(Event::Upload(event))));
     match command {
         UploadCommand::Begin { id, length, expires_at } => match rows::upload(state, *id)? {
             Some(_) => refused(Refusal::IdTaken),
@@ -45,7 +41,7 @@ pub(super) fn judge<State: Rows>(
         }
         UploadCommand::End { upload, file, expires_at } => match rows::upload(state, *upload)? {
             None => refused(Refusal::NotThere),
-            Some(found) if found.ended_at.is_some() => Ok(Verdict::AlreadyDone(found.changed_by)),
+            Some(found) if found.ended_at.is_some() => Ok(Ruling::AlreadyDone(found.changed_by)),
             Some(_) => {
                 // Its last event compares this with its own time, which may be ahead of the clock.
                 let ahead = times.event.get().saturating_sub(times.clock.get());

@@ -104,7 +104,7 @@ pub(super) struct Times {
 }
 
 /// A product's ruling on a command.
-pub(super) enum Verdict {
+pub(super) enum Ruling {
     Event(EventBody),
     /// The state has been as requested since this event.
     AlreadyDone(Sequence),
