@@ -12,12 +12,16 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-domain", &[]),
     ("plimsoll-wire", &["plimsoll-domain"]),
     ("plimsoll-dial", &[]),
+    ("plimsoll-scm", &["plimsoll-domain"]),
     ("plimsoll-store", &["plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-cluster", &["plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"]),
-    ("plimsoll-node", &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-store", "plimsoll-wire"]),
+    (
+        "plimsoll-node",
+        &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-scm", "plimsoll-store", "plimsoll-wire"],
+    ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-cli", &["plimsoll-client", "plimsoll-node"]),
-    ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-wire"]),
+    ("plimsoll-cli", &["plimsoll-client", "plimsoll-node", "plimsoll-scm"]),
+    ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     ("plimsoll-tests", &["plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-tidy", &[]),
@@ -66,7 +70,7 @@ fn the_rules_depend_on_what_cannot_touch_the_world() {
     let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
     let names: Vec<&str> =
         section.lines().filter_map(|line| line.split(['.', ' ', '=']).next()).filter(|name| !name.is_empty()).collect();
-    assert_eq!(names, ["blake3", "thiserror", "time", "unicode-normalization"]);
+    assert_eq!(names, ["blake3", "thiserror", "time", "unicode-normalization", "uuid"]);
 }
 
 #[test]

@@ -13,6 +13,7 @@
 //! - A write passes through `submitting`, `command_queue`, `forwarding` and `deciding`. A linearizable read uses `read_index`.
 //! - `election` has pre-vote and heartbeats. `bootstrap`, `voters` and `quorum_recovery` change the Raft membership.
 //! - `rpc_handlers` answers peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
+//! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
 //! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft.
 
 mod bootstrap;
@@ -22,6 +23,7 @@ mod election;
 mod error;
 mod forwarding;
 mod handle;
+mod leases;
 mod log_store;
 mod peer_status;
 mod peers;
@@ -44,6 +46,7 @@ mod voters;
 pub use error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 pub(crate) use handle::WeakConsensus;
 pub use handle::{Consensus, ConsensusOptions, ConsensusTasks};
+pub use leases::{LEASE_MAX, Leases, OUTPUT_BYTES_MAX};
 pub use peers::{Alone, Asking, Peers, Unanswered};
 pub use state_machine::Progress;
 pub use status::{LedgerState, LedgerStatus};

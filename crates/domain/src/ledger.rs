@@ -9,6 +9,7 @@
 //!
 //! - [`directives`]: texts, with a frozen revision for each pull request.
 //! - [`packages`]: sets of files that are closed, and then named by one digest.
+//! - [`validation`]: branches whose commits are built, and their verdicts.
 
 mod clock;
 mod command;
@@ -22,6 +23,7 @@ mod rows;
 mod ruling;
 mod state;
 mod text;
+pub mod validation;
 
 pub use clock::{BELIEVED_AFTER, LedgerClock, SET_BY_MAX};
 pub use command::{Actor, Command, CommandBody, CommandId, IdempotencyKey};

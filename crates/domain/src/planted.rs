@@ -101,6 +101,18 @@ bugs! {
     DropOvertakes = "drop-overtakes",
     /// Bytes of a file, or the end of an upload, are acknowledged though no other node has them. Breaks *whole*.
     HeldOnce = "held-once",
+    /// A request that is given up keeps its slot. Breaks *green*.
+    SlotLeaked = "slot-leaked",
+    /// The late result of an attempt is taken for the request's newest attempt. Breaks *green*.
+    LateResultTaken = "late-result-taken",
+    /// A cancelled build makes its commit green. Breaks *green*.
+    CancelledIsGreen = "cancelled-is-green",
+    /// A later green verdict for an older commit moves the last green commit back. Breaks *green*.
+    GreenMovesBack = "green-moves-back",
+    /// Each poll makes a new request for a red head. Breaks *green*.
+    RedRebuilt = "red-rebuilt",
+    /// A build is started again if the answer of the CI system was lost. Breaks *green*.
+    BuildStartedTwice = "build-started-twice",
 }
 
 impl fmt::Display for Bug {

@@ -6,6 +6,7 @@
 //! are what makes the text lossless: two different readings never share an RFC 3339 text, and texts sort as readings.
 
 use std::fmt;
+use std::time::Duration;
 
 use thiserror::Error;
 use time::format_description::well_known::Rfc3339;
@@ -31,6 +32,18 @@ impl UnixNanos {
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0
+    }
+
+    /// The time that is `duration` later, or the last one that can be represented.
+    #[must_use]
+    pub fn after(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
+    }
+
+    /// The time since `earlier`, or zero if that is later.
+    #[must_use]
+    pub const fn since(self, earlier: Self) -> Duration {
+        Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 
     /// The text, RFC 3339 with always nine fraction digits and `+00:00`: texts sort, byte by byte, as times do.

@@ -21,6 +21,7 @@ mod idle_connections;
 pub(crate) mod middleware;
 pub mod openapi;
 pub(crate) mod probes;
+mod queue_in_path;
 mod rarely_polled;
 mod response;
 pub(crate) mod routes;

@@ -8,6 +8,7 @@
 //! - [`migration`]: brings a data directory to the current format.
 //! - [`node`]: starts and stops a node.
 //! - [`tls`]: mutual TLS between nodes.
+//! - [`validation`]: validates the heads of branches.
 //!
 //! There is no global state, so any number of nodes run in one process. The node does not know how the process logs,
 //! which signals it takes, or what its runtime is: that is its owner's.
@@ -33,6 +34,7 @@ mod remote_server;
 mod running_node;
 pub mod shared_storage;
 mod tasks;
+pub mod validation;
 
 #[expect(deprecated, reason = "the module stays for programs that use it")]
 pub use deprecated::afresh;

@@ -22,11 +22,12 @@ use crate::http::server::{self, Server};
 use crate::https::{self, Https};
 use crate::metrics::Metrics;
 use crate::rate_limits::RateLimits;
-use crate::tasks::background::{Background, start_github, start_packages, watch_disk};
+use crate::tasks::background::{Background, start_github, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
 use crate::tasks::purging;
 use crate::tasks::writer::{WriterTask, Writing};
+use crate::validation::ValidationSetup;
 
 pub use crate::error::{StartError, StopError};
 pub use crate::node_options::NodeOptions;
@@ -42,8 +43,17 @@ pub struct Node;
 
 impl Node {
     /// Starts a node on the current runtime, which must drive timers and, for real sockets, I/O. It serves when this
-    /// returns.
+    /// returns. It has no validation queues: see [`Node::start_with`].
     pub async fn start(options: NodeOptions, environment: Environment) -> Result<RunningNode, StartError> {
+        Self::start_with(options, environment, ValidationSetup::default()).await
+    }
+
+    /// Starts a node that also validates branches.
+    pub async fn start_with(
+        options: NodeOptions,
+        environment: Environment,
+        validation: ValidationSetup,
+    ) -> Result<RunningNode, StartError> {
         let local_addr = environment.listener.local_addr().map_err(StartError::Address)?;
         let random = SplitMix64::new(environment.seed);
         let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
@@ -69,6 +79,7 @@ impl Node {
             .map(|blobs| blobs.with_reserve(Arc::clone(&environment.free_bytes), options.reserve_bytes));
         let (files, others) = ((kept, environment.bucket, environment.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
+        let queues = start_validation(&mut background, validation.queues, (ledger.as_ref(), blobs.as_ref()), &stopping);
         let ((routes, description), tenants) = (http::openapi::described_routes(), tenants(&options));
         let app = App::new(Inner {
             projections: projections.clone(),
@@ -83,6 +94,7 @@ impl Node {
             rate_limits: RateLimits::new(tenants.iter().cloned(), options.rate),
             github: options.github,
             packages: options.packages,
+            queues,
             metrics: Metrics::new(identity.node, http::described(&description), tenants),
             draining: Arc::clone(&draining),
             log_lines_lost: environment.log_lines_lost,

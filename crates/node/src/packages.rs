@@ -1,10 +1,14 @@
-//! The settings of packages, and their retention classes.
+//! The settings of packages, their retention classes, and their manifests.
 
 use std::str::FromStr;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::packages::RetentionClass;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::packages::{Manifest, Package, RetentionClass, Texts};
+use plimsoll_domain::ledger::{Digest, TEXT_WITHIN_BYTES_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::manifest::{Form, pieces};
 
 use crate::shared_storage::BucketOptions;
 
@@ -35,7 +39,7 @@ impl RetentionClasses {
     #[must_use]
     pub fn expires_at(&self, class: &RetentionClass, now: UnixNanos) -> Option<Option<UnixNanos>> {
         let (_, time) = self.0.iter().find(|(name, _)| name == class)?;
-        Some(time.map(|time| after(now, time)))
+        Some(time.map(|time| now.after(time)))
     }
 
     /// The shortest time of all; `None` where all are for ever.
@@ -49,9 +53,28 @@ impl RetentionClasses {
     }
 }
 
-/// Adds a duration to a time, saturating.
-pub(crate) fn after(now: UnixNanos, time: Duration) -> UnixNanos {
-    UnixNanos::new(now.get().saturating_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)))
+/// How many files are read before others get their turn.
+const FILES_AT_ONCE: usize = 1_000;
+
+/// Computes the manifest from the local copy of the ledger.
+pub(crate) async fn manifest_of(
+    ledger: &Ledger,
+    tenant: &TenantId,
+    package: &Package,
+    provenance: &Texts,
+) -> Result<Manifest, LedgerError> {
+    let (mut hasher, mut size, mut whole) = (blake3::Hasher::new(), 0, Some(Vec::new()));
+    for (place, piece) in pieces(Form::Cbor, package, provenance, ledger.all_files(tenant, package.id)).enumerate() {
+        let piece = piece?;
+        hasher.update(&piece);
+        size += piece.len() as u64;
+        whole = whole.filter(|whole| whole.len() + piece.len() <= TEXT_WITHIN_BYTES_MAX);
+        whole.iter_mut().for_each(|whole| whole.extend_from_slice(&piece));
+        if place % FILES_AT_ONCE == 0 {
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(Manifest { digest: Digest::new(*hasher.finalize().as_bytes()), size, whole: whole.map(Into::into) })
 }
 
 impl FromStr for RetentionClasses {

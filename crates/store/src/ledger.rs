@@ -19,6 +19,7 @@ mod renewing;
 mod row_changes;
 mod tenant_state;
 mod uploads;
+mod validation;
 mod verifying;
 mod writer;
 

@@ -12,6 +12,7 @@
 //! | 6 | the ledger, and the bytes of packages |
 //! | 7 | more commands and events of the ledger: see [`ledger::known_since`] |
 //! | 8 | each node purges retired artifacts by itself, and none asks for a `promise` |
+//! | 9 | validation queues: their commands and events, and the renewal of leases |
 
 pub mod blobs;
 pub mod ledger;
@@ -26,7 +27,7 @@ use thiserror::Error;
 pub const OLDEST: u16 = 4;
 
 /// The newest.
-pub const NEWEST: u16 = 8;
+pub const NEWEST: u16 = 9;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -42,6 +43,9 @@ pub const EXTENDS_LEDGER: u16 = 7;
 
 /// From this version on nodes purge retired artifacts by themselves, and keep the tombstones.
 pub const PURGES_ALONE: u16 = 8;
+
+/// From this version on nodes know validation queues.
+pub const HAS_VALIDATION: u16 = 9;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

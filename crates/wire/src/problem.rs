@@ -151,6 +151,14 @@ kinds! {
     OtherOffset = "other-offset", 409, "The upload continues at another offset";
     /// The upload is complete or expired, so it accepts no more bytes.
     UploadEnded = "upload-ended", 409, "The upload has ended";
+    /// The lease has expired, or its secret is wrong. Stop the build: its result no longer counts.
+    LeaseLost = "lease-lost", 409, "The worker does not hold the lease";
+    /// The queue has another runner than `worker`.
+    OtherRunner = "other-runner", 409, "The queue is not built by workers";
+    /// `force_full` is not possible while the head is being built, or while 100 forced requests wait.
+    CannotForce = "cannot-force", 409, "A full build cannot be forced now";
+    /// The branch of the queue was deleted, or its name in the configuration is wrong.
+    BranchNotFound = "branch-not-found", 409, "The repository does not have the branch";
     /// The feed or the ledger cannot continue at this position. Read the list again, and follow it from there.
     PositionGone = "position-gone", 410, "The position is not valid for this node";
     /// `If-Match` or `If-None-Match: *` does not hold: the artifact has changed since it was read.
@@ -191,6 +199,8 @@ kinds! {
     UpgradeNeeded = "upgrade-needed", 503, "All members must be upgraded first";
     /// Send the same request again: it succeeds when the file is complete.
     UploadJoining = "upload-joining", 503, "The parts of the upload are being joined";
+    /// The node cannot read the repository of the queue, or is still fetching it; `detail` has the reason.
+    SourceUnavailable = "source-unavailable", 503, "Source control cannot be reached";
     /// A node of an earlier release is read-only until `plimsoll migrate` has run.
     MigrationPending = "migration-pending", 503, "The data directory needs a migration";
     /// The clock differs too much from those of other members, so the node accepts no writes.

@@ -6,18 +6,20 @@ use std::time::Duration;
 
 use plimsoll_domain::id::{LedgerId, NodeId};
 use plimsoll_domain::ledger::packages::{PackageId, UploadId};
+use plimsoll_domain::ledger::validation::Mark;
 use plimsoll_domain::ledger::{Command, CommandId, LedgerClock, Sequence};
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerDisk, LedgerError, Verification};
 use plimsoll_store::options::WallClock;
-use plimsoll_wire::peer::ledger::{Answer, Question};
+use plimsoll_wire::peer::ledger::{Answer, LeaseCall, Question};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::command_queue::{CommandQueue, QUEUE_MAX};
 use super::error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
+use super::leases::Leases;
 use super::peers::Peers;
 use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
 use super::state_machine::{self, Progress};
@@ -79,6 +81,7 @@ impl Consensus {
             reported_seats: ReportedSeats::default(),
             divergence: Divergence::default(),
             freshness: Freshness::default(),
+            leases: Leases::default(),
             verifying: Arc::default(),
         });
         if let Some(seat) = seat {
@@ -106,6 +109,32 @@ impl Consensus {
     /// Waits until this replica has all writes that any node acknowledged before the call. That needs a quorum.
     pub async fn catch_up_with_latest(&self) -> Result<(), SubmitError> {
         read_index::catch_up(&self.shared).await
+    }
+
+    /// Sends a call about a worker's lease to the leader, once. Returns the output of the build if that is asked for.
+    pub async fn call_lease(&self, attempt: Mark, call: LeaseCall) -> Result<Vec<u8>, SubmitError> {
+        if self.leads() {
+            return Ok(self.shared.leases.answer(attempt, call));
+        }
+        let seat = self.shared.available_seat()?;
+        let leader = seat.leader().filter(|leader| *leader != self.node()).ok_or(SubmitError::NoMajority)?;
+        let asking = self.shared.peers.ask(leader, Question::Lease(seat.id.ledger, attempt, call));
+        match timeout(self.shared.timing().quorum, asking).await {
+            Ok(Ok(Answer::Output(output))) => Ok(output),
+            _ => Err(SubmitError::NoMajority),
+        }
+    }
+
+    /// The renewals that this node has received as the leader.
+    #[must_use]
+    pub fn leases(&self) -> &Leases {
+        &self.shared.leases
+    }
+
+    /// Whether this node is the leader, and has recently heard from a quorum.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.shared.leads()
     }
 
     /// Handles a request of another node.
@@ -239,6 +268,12 @@ impl Consensus {
     #[must_use]
     pub fn draw_upload_id(&self) -> UploadId {
         UploadId::new(self.shared.random.draw())
+    }
+
+    /// Draws the mark of a new attempt.
+    #[must_use]
+    pub fn draw_mark(&self) -> Mark {
+        Mark::new(self.now(), &std::array::from_fn(|_| self.shared.random.draw().to_be_bytes()[0]))
     }
 
     /// The time of this node's [`LedgerClock`].

@@ -69,7 +69,10 @@ pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -
             let deadline = Instant::now() + shared.timing().quorum;
             read_index::on_leader(shared, seat, deadline).await.map_or(Answer::No, Answer::Index)
         }
-        (Question::Commands { .. } | Question::ReadFrom(_), seat) => {
+        (Question::Lease(ledger, attempt, call), Some(seat)) if ledger == seat.id.ledger && shared.leads() => {
+            Answer::Output(shared.leases.answer(attempt, call))
+        }
+        (Question::Commands { .. } | Question::ReadFrom(_) | Question::Lease(..), seat) => {
             Answer::Elsewhere(seat.and_then(|seat| seat.leader()).filter(|leader| *leader != shared.node))
         }
         // The request is for another ledger or seat, or for a promise that this node cannot make.

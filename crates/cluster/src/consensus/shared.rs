@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::command_queue::CommandQueue;
 use super::error::SubmitError;
+use super::leases::Leases;
 use super::peers::Peers;
 use super::seat::{Seat, VOTERS};
 use super::state_machine::Progress;
@@ -52,6 +53,8 @@ pub(super) struct Shared {
     pub(super) divergence: Divergence,
     /// Changed by `read_index`.
     pub(super) freshness: Freshness,
+    /// Renewed through `rpc_handlers` on the leader. The node removes those that have ended.
+    pub(super) leases: Leases,
     /// Held by `Consensus::verify`, which needs memory for a whole state.
     pub(super) verifying: Arc<AsyncMutex<()>>,
 }
@@ -106,6 +109,10 @@ impl Shared {
             && !seat.has_several_committed_voters()
             && self.peers.members().len() >= VOTERS
             && self.ledger().applied().is_ok_and(|applied| applied.events == 0)
+    }
+
+    pub(super) fn leads(&self) -> bool {
+        self.seat.get().is_some_and(|seat| seat.is_leader()) && self.state() == LedgerState::Ready
     }
 
     pub(super) fn state(&self) -> LedgerState {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::text::TEXT_WITHIN_BYTES_MAX;
-use super::{directives, packages};
+use super::{directives, packages, validation};
 use crate::id::{TenantId, check_plain, check_printable_ascii};
 use crate::newtype::text_newtype;
 
@@ -56,6 +56,8 @@ pub enum CommandBody {
     Directives(directives::Command),
     /// Concerns a package.
     Packages(packages::Command),
+    /// Concerns a validation queue.
+    Validation(validation::Command),
 }
 
 impl From<directives::Command> for CommandBody {
@@ -70,6 +72,12 @@ impl From<packages::Command> for CommandBody {
     }
 }
 
+impl From<validation::Command> for CommandBody {
+    fn from(command: validation::Command) -> Self {
+        Self::Validation(command)
+    }
+}
+
 impl CommandBody {
     /// A digest of the content, which detects the reuse of an id for another command. Events store it, so it must never change.
     #[must_use]
@@ -77,6 +85,7 @@ impl CommandBody {
         match self {
             Self::Directives(command) => command.digest(),
             Self::Packages(command) => command.digest(),
+            Self::Validation(command) => command.digest(),
         }
     }
 
@@ -85,7 +94,7 @@ impl CommandBody {
     pub const fn text(&self) -> Option<&Arc<str>> {
         match self {
             Self::Directives(command) => command.goal(),
-            Self::Packages(_) => None,
+            Self::Packages(_) | Self::Validation(_) => None,
         }
     }
 
@@ -95,6 +104,7 @@ impl CommandBody {
         match self {
             Self::Directives(command) => command.goal().map_or(0, |goal| goal.len().min(TEXT_WITHIN_BYTES_MAX)),
             Self::Packages(command) => command.event_bytes(),
+            Self::Validation(command) => command.event_bytes(),
         }
     }
 }

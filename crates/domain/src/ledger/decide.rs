@@ -5,7 +5,7 @@ use super::event::{Event, EventBody, Origin};
 use super::numbers::Sequence;
 use super::rows::{self, Rows};
 use super::ruling::{Refusal, Ruling, Times};
-use super::{directives, packages};
+use super::{directives, packages, validation};
 use crate::timestamp::UnixNanos;
 
 /// The outcome of deciding a command.
@@ -41,11 +41,11 @@ pub fn decide<State: Rows>(state: &State, command: &Command, now: UnixNanos) -> 
         created_at: now.max(stream_head.last_at),
     };
     let sequence = stream_head.last.next();
+    let times = Times { event: origin.created_at, clock: now };
     let judged = match &command.body {
         CommandBody::Directives(body) => directives::judge(state, body, sequence, origin.created_at)?,
-        CommandBody::Packages(body) => {
-            packages::judge(state, body, sequence, Times { event: origin.created_at, clock: now })?
-        }
+        CommandBody::Packages(body) => packages::judge(state, body, sequence, times)?,
+        CommandBody::Validation(body) => validation::judge(state, body, sequence, times)?,
     };
     Ok(match (judged, &command.id) {
         (Ruling::Refused(refusal), _) => Decision::Refused(refusal),

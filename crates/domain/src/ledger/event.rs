@@ -3,7 +3,7 @@
 use super::command::{Actor, CommandId};
 use super::numbers::Sequence;
 use super::text::Text;
-use super::{directives, packages};
+use super::{directives, packages, validation};
 use crate::timestamp::UnixNanos;
 
 /// Where an event comes from.
@@ -42,6 +42,8 @@ pub enum EventBody {
     Directives(directives::Event),
     /// Concerns a package.
     Packages(packages::Event),
+    /// Concerns a validation queue.
+    Validation(Box<validation::Event>),
 }
 
 impl Event {
@@ -50,7 +52,10 @@ impl Event {
     pub const fn text(&self) -> Option<&Text> {
         match &self.body {
             EventBody::Directives(directives::Event::Written { directive, .. }) => Some(&directive.goal),
-            EventBody::Directives(_) | EventBody::Packages(_) | EventBody::FoundDone { .. } => None,
+            EventBody::Directives(_)
+            | EventBody::Packages(_)
+            | EventBody::Validation(_)
+            | EventBody::FoundDone { .. } => None,
         }
     }
 
@@ -59,7 +64,7 @@ impl Event {
     pub const fn answered_by(&self) -> Sequence {
         match self.body {
             EventBody::FoundDone { by } => by,
-            EventBody::Directives(_) | EventBody::Packages(_) => self.sequence,
+            EventBody::Directives(_) | EventBody::Packages(_) | EventBody::Validation(_) => self.sequence,
         }
     }
 }

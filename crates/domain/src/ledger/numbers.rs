@@ -22,6 +22,8 @@ macro_rules! count_newtype {
     };
 }
 
+pub(super) use count_newtype;
+
 count_newtype! {
     /// The number of an event among those of its tenant: 1, 2, 3 and so on, without a gap.
     Sequence

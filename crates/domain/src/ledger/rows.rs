@@ -10,6 +10,7 @@ use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
 use super::text::Digest;
+use super::validation::{QueueKey, QueueName, QueueRow};
 use crate::timestamp::UnixNanos;
 
 /// The key of a row.
@@ -57,6 +58,8 @@ pub enum Key {
     Repository(Arc<str>, RepositoryId),
     /// A package that was deleted.
     DeletedPackage(PackageId),
+    /// A row of a validation queue.
+    Validation(QueueName, QueueKey),
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -104,6 +107,8 @@ pub enum Row {
     Repository(Repository),
     /// See [`Key::DeletedPackage`].
     DeletedPackage(DeletedPackage),
+    /// See [`Key::Validation`].
+    Validation(QueueName, QueueRow),
 }
 
 /// The stored answer for a retry of a command.
@@ -190,6 +195,7 @@ impl Row {
             Self::UnnamedPullRequest(place, _) => Key::UnnamedPullRequest(*place),
             Self::Repository(repository) => Key::Repository(repository.forge.clone(), repository.id),
             Self::DeletedPackage(deleted) => Key::DeletedPackage(deleted.id),
+            Self::Validation(queue, row) => Key::Validation(queue.clone(), row.key()),
         }
     }
 }
@@ -230,7 +236,7 @@ pub(super) fn subtract<State: Rows>(
     sum.checked_sub(part).ok_or_else(|| state.damaged(what))
 }
 
-const OTHER_KIND: &str = "a row is not of the kind of its key";
+pub(super) const OTHER_KIND: &str = "a row is not of the kind of its key";
 
 macro_rules! readers {
     ($($(#[$doc:meta])* $name:ident($key:expr, $($argument:ident: $type:ty),*) -> $variant:ident($value:ident: $row:ty);)*) => {

@@ -5,7 +5,7 @@ use thiserror::Error;
 use super::event::EventBody;
 use super::numbers::{Sequence, Version};
 use super::text::Digest;
-use super::{directives, packages};
+use super::{directives, packages, validation};
 use crate::timestamp::UnixNanos;
 
 /// Why a command cannot be carried out.
@@ -92,6 +92,18 @@ pub enum Refusal {
     /// The random id is already in use.
     #[error("the id is taken")]
     IdTaken,
+    /// The queue's line has changed since the branch was read. Read it again.
+    #[error("the branch has moved meanwhile")]
+    HeadMoved,
+    /// A full build was asked for a head that has a slot already.
+    #[error("force_full cannot change a request that is being built: repeat it when the request has finished")]
+    AlreadyBuilding,
+    /// Too many forced requests wait.
+    #[error("{} forced requests wait in this queue already, which is the limit", validation::WAITING_MAX)]
+    QueueFull,
+    /// The attempt has ended, or another runner has it.
+    #[error("the attempt has ended, or another worker has its lease")]
+    LeaseLost,
 }
 
 /// The times of a command. They differ if earlier events were stamped by a clock that was ahead. Deadlines are compared with `clock`.

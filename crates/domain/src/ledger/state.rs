@@ -8,6 +8,7 @@ use super::event::{Event, Origin};
 use super::numbers::{RevisionNumber, Sequence};
 use super::packages::{Facet, File, Package, Upload};
 use super::rows::{Change, Key, PathUse, Row, Rows, Unnamed, UsedBlob};
+use super::validation::{self, QueueState};
 
 /// The state of one tenant in memory: for tests, and to verify a store against its events.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -108,6 +109,7 @@ impl State {
                     let is_hidden = |row: &Row| matches!(row, Row::Package(package) if package.is_expired());
                     assert!(package.is_none_or(is_hidden), "{deleted:?} is there");
                 }
+                Row::Validation(name, row) => validation::check(&QueueState { tenant: self, name }, row),
                 Row::StreamHead(_) | Row::Revision(_) | Row::PullRequest(_) => {}
             }
         }

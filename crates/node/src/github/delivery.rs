@@ -45,6 +45,29 @@ pub(crate) struct GithubRepository {
     pub(crate) id: Option<u64>,
 }
 
+/// A delivery of the event `push`. Other fields are ignored.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct GithubPush {
+    #[serde(rename = "ref")]
+    reference: String,
+    deleted: bool,
+    repository: PushedRepository,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct PushedRepository {
+    full_name: String,
+}
+
+impl GithubPush {
+    /// Whether it has given this ref of this repository a new head.
+    pub(crate) fn moves(&self, repository: &str, reference: &str) -> bool {
+        !self.deleted && self.reference == reference && self.repository.full_name.eq_ignore_ascii_case(repository)
+    }
+}
+
 /// A field of a delivery breaks its rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub(crate) enum BrokenDelivery {

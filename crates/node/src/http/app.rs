@@ -27,6 +27,7 @@ use crate::github::GithubOptions;
 use crate::metrics::Metrics;
 use crate::packages::PackageOptions;
 use crate::rate_limits::RateLimits;
+use crate::validation::queues::Queues;
 
 /// A handle to the parts of a node. Cheap to clone.
 #[derive(Clone)]
@@ -51,6 +52,7 @@ pub(crate) struct Inner {
     pub(crate) rate_limits: RateLimits,
     pub(crate) github: GithubOptions,
     pub(crate) packages: PackageOptions,
+    pub(crate) queues: Queues,
     pub(crate) metrics: Metrics,
     /// Becomes true when the node stops: long answers (waits, event streams, batches) end then.
     pub(crate) stopping: watch::Receiver<bool>,
@@ -169,6 +171,7 @@ mod fixture {
                 rate_limits: RateLimits::new([tenant.clone()], None),
                 github: GithubOptions::default(),
                 packages: PackageOptions::default(),
+                queues: Queues::default(),
                 metrics: Metrics::new(identity.node, [], [tenant]),
                 // Leaked, so that the receivers do not take its end for the node's.
                 draining: Arc::default(),

@@ -32,7 +32,7 @@ use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
 use super::response::{PREFERENCE_APPLIED, REQUEST_ID};
-use super::{artifact_in_query, cors, probes, routes, unread_body};
+use super::{artifact_in_query, cors, probes, queue_in_path, routes, unread_body};
 use crate::metrics::RequestMetrics;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
@@ -113,7 +113,8 @@ impl Api {
         B: http_body::Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<axum::BoxError>,
     {
-        let named = artifact_in_query::resolve(request.uri());
+        let named =
+            artifact_in_query::resolve(request.uri()).map(|uri| uri.or_else(|| queue_in_path::resolve(request.uri())));
         if let Ok(Some(uri)) = &named {
             request.uri_mut().clone_from(uri);
         }

@@ -49,6 +49,7 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
         (name = "projections", description = "Read the statuses of artifacts, and retire artifacts."),
         (name = "directives", description = "Texts that say what work is for, with a revision for each pull request. They are stored in \
             the ledger: one order of events for all nodes."),
+        (name = "validation", description = "Post-merge validation: whether the trunk is green, and why not."),
         (name = "events", description = "The events of the ledger."),
         (name = "cluster", description = "The nodes and their state. These requests need an API token with the scope `admin`."),
         (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),

@@ -14,6 +14,7 @@ use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::StoreFailure;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -25,6 +26,8 @@ use crate::github::rate_limited_client::RateLimitedClient;
 use crate::github::records::LocalLedger;
 use crate::http::app::App;
 use crate::packages::PackageOptions;
+use crate::validation::queues::Queues;
+use crate::validation::{QueueSetup, leader};
 
 /// A set of tasks. Dropping it aborts them.
 #[derive(Debug, Default)]
@@ -108,6 +111,20 @@ pub(crate) fn start_github(
         let records = LocalLedger { ledger: ledger.clone(), node };
         background.spawn(Poller::new(client, records, options.poll, options.repositories_of(tenant)).run());
     }
+}
+
+/// Starts the tasks of the validation queues, if there are any, and a ledger.
+pub(crate) fn start_validation(
+    background: &mut Background,
+    setups: Vec<QueueSetup>,
+    (ledger, blobs): (Option<&Consensus>, Option<&BlobStore>),
+    stopping: &watch::Receiver<bool>,
+) -> Queues {
+    let Some(ledger) = ledger.filter(|_| !setups.is_empty()) else { return Queues::default() };
+    let queues = Queues::new(setups, ledger, blobs, stopping);
+    background.spawn(queues.clone().follow(ledger.clone()));
+    background.spawn(leader::run(queues.clone(), ledger.clone()));
+    queues
 }
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);

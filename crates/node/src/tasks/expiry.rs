@@ -17,7 +17,7 @@ use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use crate::packages::{PackageOptions, after};
+use crate::packages::PackageOptions;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -175,7 +175,7 @@ fn next(
     files_kept: Duration,
 ) -> Result<packages::Command, LedgerError> {
     if !package.is_expired() {
-        let change = Retention::Expired { files_until: after(ledger.kept_from(), files_kept) };
+        let change = Retention::Expired { files_until: ledger.kept_from().after(files_kept) };
         return Ok(packages::Command::ChangeRetention { package: package.id, change });
     }
     let files = ledger.ledger().package_files(tenant, package.id, None, DROPPED_AT_ONCE)?.files;

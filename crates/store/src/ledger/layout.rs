@@ -13,6 +13,7 @@
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
+use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
 use plimsoll_domain::ledger::{CommandId, Digest, Key, Sequence};
 
 /// The number of the format.
@@ -55,6 +56,13 @@ const UNNAMED: u8 = 17;
 const UNNAMED_PULL_REQUEST: u8 = 18;
 const REPOSITORY: u8 = 19;
 const DELETED_PACKAGE: u8 = 20;
+const QUEUE: u8 = 21;
+const REQUEST: u8 = 22;
+const COMMIT: u8 = 23;
+const LOCATION: u8 = 24;
+const COMMIT_REQUESTS: u8 = 25;
+const VERDICT: u8 = 26;
+const WEBHOOK: u8 = 27;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -175,7 +183,26 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
         Key::UnnamedPullRequest(place) => key(tenant, &[&[UNNAMED_PULL_REQUEST], &place.to_be_bytes()]),
         Key::Repository(forge, id) => key(tenant, &[&[REPOSITORY], forge.as_bytes(), &[0], &id.number().to_be_bytes()]),
         Key::DeletedPackage(id) => key(tenant, &[&[DELETED_PACKAGE], &id.number().to_be_bytes()]),
+        Key::Validation(queue, of) => queue_row(tenant, queue, of),
     }
+}
+
+pub(super) fn queue_row(tenant: &TenantId, queue: &QueueName, of: &QueueKey) -> Vec<u8> {
+    let key = |kind, name: &[u8]| key(tenant, &[&[kind], queue.as_str().as_bytes(), &[0], name]);
+    match of {
+        QueueKey::Queue => key(QUEUE, &[]),
+        QueueKey::Request(number) => key(REQUEST, &number.number().to_be_bytes()),
+        QueueKey::Commit(position) => key(COMMIT, &position.number().to_be_bytes()),
+        QueueKey::Location(commit) => locations(tenant, queue, commit.as_str()),
+        QueueKey::CommitRequests(commit) => key(COMMIT_REQUESTS, commit.as_str().as_bytes()),
+        QueueKey::Verdict(position) => key(VERDICT, &position.number().to_be_bytes()),
+        QueueKey::Webhook(name) => key(WEBHOOK, name.as_str().as_bytes()),
+    }
+}
+
+/// The prefix of the commits of a branch whose ids begin with these digits.
+pub(super) fn locations(tenant: &TenantId, queue: &QueueName, digits: &str) -> Vec<u8> {
+    key(tenant, &[&[LOCATION], queue.as_str().as_bytes(), &[0], digits.as_bytes()])
 }
 
 /// Whose key of the state this is.

@@ -7,6 +7,7 @@ mod directives;
 mod ledger;
 mod packages;
 mod produced_ref;
+mod validation;
 
 use std::collections::BTreeMap;
 
@@ -24,6 +25,11 @@ pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
     PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
+};
+pub use validation::{
+    Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
+    ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
+    ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
 };
 
 /// A new transition.

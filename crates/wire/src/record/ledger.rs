@@ -10,6 +10,7 @@ mod event;
 mod log;
 mod payload;
 mod row;
+pub(crate) mod validation;
 
 use std::borrow::Cow;
 
@@ -27,7 +28,7 @@ pub use log::{
     encode_log_entry, encode_log_place, encode_seat, row_hash,
 };
 pub(crate) use log::{BallotV1, FormerV1, LogEntryV1, PlaceV1, SeatsV1};
-pub use payload::{EventError, EventKind};
+pub use payload::{EventError, EventKind, QUEUE_SUBJECT};
 pub use row::{decode_row, encode_row};
 
 const SCHEMA: u8 = 1;

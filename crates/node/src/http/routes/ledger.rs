@@ -4,6 +4,7 @@
 //! - [`pull_requests`]: where pull requests stand; [`webhooks`]: the same, told by GitHub.
 //! - [`packages`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
 //!   kept.
+//! - [`validation`]: queues, their requests and commits, and workers.
 //! - [`events`]: what has happened.
 //! - [`form`]: forms with a file.
 //! - [`administration`]: forms, recovers and verifies the ledger.
@@ -21,6 +22,7 @@ mod pull_requests;
 mod retention;
 mod revisions;
 mod uploads;
+mod validation;
 mod webhooks;
 
 use std::time::Duration;
@@ -86,6 +88,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(administration::post_ledger))
         .routes(routes!(administration::post_recovery))
         .routes(routes!(administration::get_verification))
+        .merge(validation::router())
 }
 
 /// This node's part in the ledger.
@@ -311,6 +314,11 @@ impl From<ledger::Refusal> for ApiError {
             ledger::Refusal::Held => Self::new(Kind::PackageHeld, detail),
             ledger::Refusal::UploadEnded => Self::new(Kind::UploadEnded, detail),
             ledger::Refusal::OtherOffset { present } => uploads::other_offset(present, detail),
+            ledger::Refusal::HeadMoved => Self::new(Kind::SourceUnavailable, detail).retry_after(ELECTION_RETRY),
+            ledger::Refusal::AlreadyBuilding | ledger::Refusal::QueueFull => {
+                Self::new(Kind::CannotForce, detail).in_field("force_full")
+            }
+            ledger::Refusal::LeaseLost => Self::new(Kind::LeaseLost, detail),
             // No client asks for that, and the node draws again.
             ledger::Refusal::IdTaken | ledger::Refusal::NotDue => Self::new(Kind::Internal, detail),
         }

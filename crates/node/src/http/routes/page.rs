@@ -12,24 +12,30 @@ const LIMIT_MAX: usize = 1_000;
 /// Which list a page is of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum List {
+    Commits,
     Directives,
     Expiring,
     Files,
     History,
     Packages,
     Projections,
+    Queues,
+    Requests,
     Revisions,
 }
 
 impl List {
     const fn letter(self) -> char {
         match self {
+            Self::Commits => 'c',
             Self::Directives => 'd',
             Self::Expiring => 'x',
             Self::Files => 'f',
             Self::Packages => 'k',
             Self::History => 'h',
             Self::Projections => 'p',
+            Self::Queues => 'q',
+            Self::Requests => 'v',
             Self::Revisions => 'r',
         }
     }

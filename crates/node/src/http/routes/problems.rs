@@ -68,7 +68,13 @@ problems! {
     OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority;
     OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority;
     OfDelivery: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NoSuchRoute, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown;
+        NoMajority, OutcomeUnknown, BranchNotFound, SourceUnavailable;
+    OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, KeyReused;
+    OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable;
+    OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
     OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
     OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
     OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;

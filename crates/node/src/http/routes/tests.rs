@@ -77,6 +77,7 @@ impl Node {
         let tenants: Vec<TenantId> = tokens.iter().map(|token| token.tenant().clone()).collect();
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
+            queues: crate::validation::queues::Queues::default(),
             requests: RequestState::default(),
             ledger: None,
             blobs: None,

@@ -34,8 +34,8 @@ impl Node {
         let (begun, ahead) = (Instant::now(), Arc::new(AtomicU64::new(0)));
         let set = Arc::clone(&ahead);
         let wall_clock = Arc::new(move || {
-            let time = after(UnixNanos::new(1_776_000_000_000_000_000), begun.elapsed());
-            after(time, Duration::from_secs(set.load(Ordering::Relaxed)))
+            let time = UnixNanos::new(1_776_000_000_000_000_000).after(begun.elapsed());
+            time.after(Duration::from_secs(set.load(Ordering::Relaxed)))
         });
         let node = NodeId::new(1);
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
@@ -64,7 +64,7 @@ impl Node {
             metadata: None,
         };
         let content = draft.into_content().unwrap();
-        packages::Command::Create { id: PACKAGE, content, expires_at: Some(after(self.ledger.now(), kept)) }
+        packages::Command::Create { id: PACKAGE, content, expires_at: Some(self.ledger.now().after(kept)) }
     }
 
     /// Sets the clock ahead for a while.
@@ -99,7 +99,7 @@ async fn a_package_that_has_expired_by_a_wrong_clock_comes_back() {
     node.create(10 * MINUTE).await;
     node.set_ahead(30 * DAY, 75 * MINUTE).await;
     assert!(!node.is_shown(), "nobody could know that the clock is wrong");
-    let (expires_at, reason) = (after(node.ledger.now(), DAY), Reason::parse("the clock was wrong").unwrap());
+    let (expires_at, reason) = (node.ledger.now().after(DAY), Reason::parse("the clock was wrong").unwrap());
     let change = Retention::Restored { expires_at, reason };
     node.submit(packages::Command::ChangeRetention { package: PACKAGE, change }).await;
     sleep(MINUTE).await;

@@ -1,6 +1,7 @@
 //! Commands, as one node hands them to another.
 
 mod packages;
+mod validation;
 
 use std::borrow::Cow;
 
@@ -9,12 +10,15 @@ use plimsoll_domain::ledger::directives::{
     self, BranchName, Content, DirectiveId, NotAState, Patch, PullRequestState, PullRequestUrl, Report, RepositoryId,
     Title,
 };
+use plimsoll_domain::ledger::validation::Command as QueueCommand;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use self::packages::PackagesV6;
+use self::validation::ActionV9;
 use crate::peer::FrameError;
+use crate::record::ledger::validation::Recorded;
 
 type TextV6<'a> = Cow<'a, str>;
 
@@ -40,6 +44,7 @@ enum BodyV6<'a> {
     ReportPullRequest { url: TextV6<'a>, state: TextV6<'a> },
     Packages(PackagesV6<'a>),
     RecordPullRequest(ReportV7<'a>),
+    Validation(String, ActionV9),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -90,6 +95,7 @@ impl<'a> From<&'a Command> for CommandV6<'a> {
             body: match &command.body {
                 CommandBody::Directives(body) => body.into(),
                 CommandBody::Packages(body) => BodyV6::Packages(body.into()),
+                CommandBody::Validation(body) => BodyV6::Validation(body.queue.write(), body.action.write()),
             },
         }
     }
@@ -206,6 +212,11 @@ impl TryFrom<BodyV6<'_>> for CommandBody {
     fn try_from(body: BodyV6<'_>) -> Result<Self, FrameError> {
         Ok(Self::Directives(match body {
             BodyV6::Packages(body) => return Ok(Self::Packages(body.try_into()?)),
+            BodyV6::Validation(queue, action) => {
+                let queue = Recorded::read(queue).map_err(FrameError::text("queue"))?;
+                let action = Recorded::read(action).map_err(FrameError::text("action"))?;
+                return Ok(Self::Validation(QueueCommand { queue, action }));
+            }
             BodyV6::PutDirective { id, content: ContentV6 { title, goal, pull_request, branch }, expected } => {
                 let content = Content {
                     title: read("title", title, Title::parse)?,

@@ -92,6 +92,10 @@ pub(super) enum RefusalV6 {
     OtherOffset(u64),
     UploadEnded,
     Held,
+    HeadMoved,
+    AlreadyBuilding,
+    QueueFull,
+    LeaseLost,
 }
 
 impl From<&Refusal> for RefusalV6 {
@@ -116,6 +120,10 @@ impl From<&Refusal> for RefusalV6 {
             Refusal::NotLater { present } => Self::NotLater(present.map(UnixNanos::get)),
             Refusal::NotDue => Self::NotDue,
             Refusal::Held => Self::Held,
+            Refusal::HeadMoved => Self::HeadMoved,
+            Refusal::AlreadyBuilding => Self::AlreadyBuilding,
+            Refusal::QueueFull => Self::QueueFull,
+            Refusal::LeaseLost => Self::LeaseLost,
             Refusal::UploadEnded => Self::UploadEnded,
             Refusal::OtherOffset { present } => Self::OtherOffset(*present),
         }
@@ -144,6 +152,10 @@ impl From<RefusalV6> for Refusal {
             RefusalV6::NotLater(present) => Self::NotLater { present: present.map(UnixNanos::new) },
             RefusalV6::NotDue => Self::NotDue,
             RefusalV6::Held => Self::Held,
+            RefusalV6::HeadMoved => Self::HeadMoved,
+            RefusalV6::AlreadyBuilding => Self::AlreadyBuilding,
+            RefusalV6::QueueFull => Self::QueueFull,
+            RefusalV6::LeaseLost => Self::LeaseLost,
             RefusalV6::UploadEnded => Self::UploadEnded,
             RefusalV6::OtherOffset(present) => Self::OtherOffset { present },
         }

@@ -2,6 +2,7 @@
 //! new type.
 
 mod packages;
+mod validation;
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text,
 use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
+pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
 use crate::canonical::{NotCanonical, Value};
 
@@ -82,6 +84,10 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
             }
         },
         EventBody::Packages(event) => packages::write(event),
+        EventBody::Validation(event) => {
+            let (event_type, payload) = validation::write(event);
+            (kind(event_type, QUEUE_SUBJECT, event.name.to_string()), payload)
+        }
     }
 }
 
@@ -123,7 +129,8 @@ fn written(directive: &Directive, frozen: Option<RevisionNumber>) -> Value {
 /// Reads an event's payload.
 pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
     let is_of_packages = packages::is_known(&event.kind.event_type);
-    if !is_of_packages && !ALL.contains(&&*event.kind.event_type) {
+    let is_of_validation = validation::ALL.contains(&&*event.kind.event_type);
+    if !is_of_packages && !is_of_validation && !ALL.contains(&&*event.kind.event_type) {
         return Err(EventError::UnknownType(event.kind.event_type.clone()));
     }
     // Kept free for an event whose payload was erased, which a later version may do.
@@ -154,6 +161,10 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             is_other_state: event_type == REPORTED_WITH_TIME,
             forgets_oldest: fields.0.get("forgets_oldest") == Some(&Value::Boolean(true)),
         }),
+        event_type if is_of_validation => {
+            let parsed = validation::parse(event_type, subject, &Value::Map(fields.0));
+            EventBody::Validation(Box::new(parsed.ok_or(EventError::Damaged(event.sequence))?))
+        }
         _ if is_of_packages => EventBody::Packages(packages::read(event, &fields)?),
         _ => {
             let by = subject.parse().map_err(|_| EventError::Field("subject_id"))?;

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
 use self::pull_requests::{RepositoryV1, SeenPullRequestV1};
+use super::validation::{QueueRowV1, Recorded as _, read};
 use super::{CommandIdV1, DigestV1, SCHEMA, TextV1};
 use crate::record::{RecordError, decode, encode};
 
@@ -45,6 +46,7 @@ enum RowV1<'a> {
     UnnamedPullRequest { place: u64, url: TextV1<'a> },
     Repository(RepositoryV1<'a>),
     DeletedPackage(DeletedPackageV1<'a>),
+    Validation(String, QueueRowV1),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -221,6 +223,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         }
         Row::Repository(repository) => RowV1::Repository(repository.into()),
         Row::DeletedPackage(deleted) => RowV1::DeletedPackage(deleted.into()),
+        Row::Validation(queue, row) => RowV1::Validation(queue.write(), row.write()),
     };
     encode(SCHEMA, &row)
 }
@@ -276,5 +279,6 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::UnnamedPullRequest { place, url } => Row::UnnamedPullRequest(place, address(&url)?),
         RowV1::Repository(repository) => Row::Repository(repository.into()),
         RowV1::DeletedPackage(deleted) => Row::DeletedPackage(deleted.try_into()?),
+        RowV1::Validation(queue, row) => Row::Validation(read(queue)?, read(row)?),
     })
 }

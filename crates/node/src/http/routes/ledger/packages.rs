@@ -9,11 +9,10 @@ use plimsoll_domain::ledger::packages::{
     self, Command, CreateDraft, Facet, Invalid, Manifest, Package, PackageId, PackageName, Producer, RetentionClass,
     Subject, Texts,
 };
-use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX};
+use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1;
-use plimsoll_wire::manifest::{Form, pieces};
 use plimsoll_wire::problem::Kind;
 
 use super::{Reading, Writing, not_found};
@@ -24,15 +23,13 @@ use crate::http::extract::{Query, read_optional, segment_in_path, segment_text};
 use crate::http::response::json;
 use crate::http::routes::page::{self, List};
 use crate::http::routes::problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
+use crate::packages::manifest_of;
 
 /// The filter that lists packages by their end.
 const EXPIRES_BEFORE: &str = "expires_before";
 
 /// How often a manifest is made anew because files came in meanwhile.
 const TRIES_MAX: usize = 8;
-
-/// How many files are read before others get their turn.
-const FILES_AT_ONCE: usize = 1_000;
 
 /// Until when a package of a class is kept that is made now.
 fn expires_at(app: &App, class: &RetentionClass, now: UnixNanos) -> Result<Option<UnixNanos>, ApiError> {
@@ -137,7 +134,7 @@ pub(super) fn event_of(writing: &Writing<'_>, by: Sequence) -> Result<packages::
     let event = writing.ledger.ledger().event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
     match event.event().map_err(LedgerError::from)?.body {
         EventBody::Packages(event) => Ok(event),
-        EventBody::Directives(_) | EventBody::FoundDone { .. } => Err(not_found("event")),
+        EventBody::Directives(_) | EventBody::Validation(_) | EventBody::FoundDone { .. } => Err(not_found("event")),
     }
 }
 
@@ -347,27 +344,6 @@ pub(super) async fn finalize_package(State(app): State<App>, request: Request) -
     }
     let detail = "files are being added: finalise the package once all of them are there";
     Err(ApiError::new(Kind::PackageOpen, detail))
-}
-
-/// Computes the manifest from the local copy of the ledger.
-async fn manifest_of(
-    ledger: &Ledger,
-    tenant: &TenantId,
-    package: &Package,
-    provenance: &Texts,
-) -> Result<Manifest, LedgerError> {
-    let (mut hasher, mut size, mut whole) = (blake3::Hasher::new(), 0, Some(Vec::new()));
-    for (place, piece) in pieces(Form::Cbor, package, provenance, ledger.all_files(tenant, package.id)).enumerate() {
-        let piece = piece?;
-        hasher.update(&piece);
-        size += piece.len() as u64;
-        whole = whole.filter(|whole| whole.len() + piece.len() <= TEXT_WITHIN_BYTES_MAX);
-        whole.iter_mut().for_each(|whole| whole.extend_from_slice(&piece));
-        if place % FILES_AT_ONCE == 0 {
-            tokio::task::yield_now().await;
-        }
-    }
-    Ok(Manifest { digest: Digest::new(*hasher.finalize().as_bytes()), size, whole: whole.map(Into::into) })
 }
 
 impl From<Invalid> for ApiError {

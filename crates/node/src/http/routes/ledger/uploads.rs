@@ -30,7 +30,6 @@ use crate::http::extract::{Query, announced_bytes, read_optional, segment_in_pat
 use crate::http::response::json;
 use crate::http::routes::problems::{OfUpload, OfUploadRead};
 use crate::http::upload_leases::UploadLease;
-use crate::packages::after;
 
 const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 const UPLOAD_LENGTH: HeaderName = HeaderName::from_static("upload-length");
@@ -121,7 +120,7 @@ pub(super) async fn post_upload(State(app): State<App>, request: Request) -> Res
     if post.length.is_some_and(|length| length > BYTES_MAX) {
         return Err(invalid("length", format!("must be at most {BYTES_MAX}")));
     }
-    let expires_at = after(writing.ledger.kept_from(), WAITING_MAX);
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     let begin = || {
         let id = writing.ledger.draw_upload_id();
         Command::Upload(UploadCommand::Begin { id, length: post.length, expires_at })
@@ -320,7 +319,7 @@ impl Incoming<'_> {
             Err(BlobError::Gone) => return Err(Refusal::OtherOffset { present: offset }.into()),
             kept => kept?,
         };
-        let expires_at = after(ledger.kept_from(), WAITING_MAX);
+        let expires_at = ledger.kept_from().after(WAITING_MAX);
         let add = |kept_since| Command::Upload(UploadCommand::AddPart { upload, offset, blob, expires_at, kept_since });
         commit_blob(self.app, self.writing, (ledger.draw_command_id(), &blob, kept_since), add).await?;
         self.range.from += blob.size;
@@ -344,7 +343,7 @@ pub(super) async fn delete_upload(State(app): State<App>, request: Request) -> R
     let id = upload_in_path(&head.uri)?;
     Query::none(&head.uri)?;
     app.requests.upload_leases.end(&writing.tenant, id).await;
-    let expires_at = after(writing.ledger.kept_from(), WAITING_MAX);
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     writing.submit(Command::Upload(UploadCommand::End { upload: id, file: None, expires_at })).await?;
     if let Some(joined) = app.requests.upload_joins.forget(&writing.tenant, id) {
         // No file names them. They count until they are removed.

@@ -1,7 +1,8 @@
-//! `POST /webhooks/github/{tenant}`: receives GitHub's webhooks about pull requests.
+//! `POST /webhooks/github/{tenant}`: receives GitHub's webhooks about pull requests and pushes.
 
 use axum::body::Body;
 use axum::extract::{Request, State};
+use futures_util::future::join_all;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
@@ -9,7 +10,7 @@ use plimsoll_wire::problem::Kind;
 
 use super::ledger_of;
 use crate::github::Secret;
-use crate::github::delivery::GithubDelivery;
+use crate::github::delivery::{GithubDelivery, GithubPush};
 use crate::github::records::record;
 use crate::github::signature::{Signature, is_signed};
 use crate::github::webhook_reports;
@@ -17,6 +18,7 @@ use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, check_media_type, from_json, name_in_path, read_up_to};
 use crate::http::routes::problems::OfDelivery;
+use crate::validation::ingest::{Ingest, ingest};
 
 static EVENT: HeaderName = HeaderName::from_static("x-github-event");
 static DELIVERY: HeaderName = HeaderName::from_static("x-github-delivery");
@@ -27,8 +29,8 @@ const BODY_BYTES_MAX: usize = 25 << 20;
 
 /// Receive a GitHub webhook
 ///
-/// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. Other events have
-/// no effect.
+/// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. The event `push`
+/// ingests the queues with that `repository` and branch. Other events have no effect.
 #[utoipa::path(
     post,
     path = "/webhooks/github/{tenant}",
@@ -51,6 +53,9 @@ pub(super) async fn post_delivery(State(app): State<App>, request: Request) -> R
     let Some(event) = head.headers.get(&EVENT) else {
         return Err(ApiError::bad_request("x-github-event", "must name the event"));
     };
+    if event == "push" {
+        return ingest_push(&app, &tenant, &from_json(&body)?).await;
+    }
     if event != "pull_request" {
         return Ok(StatusCode::NO_CONTENT);
     }
@@ -70,6 +75,24 @@ pub(super) async fn post_delivery(State(app): State<App>, request: Request) -> R
         let id = key.map_or_else(|| ledger.draw_command_id(), CommandId::Given);
         record(ledger, &tenant, id, told, news).await?;
     }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The head is read from the repository, so the order of deliveries does not matter.
+async fn ingest_push(app: &App, tenant: &TenantId, push: &GithubPush) -> Result<StatusCode, ApiError> {
+    let _permit = app.requests.limits.ledger_writes.acquire_for(tenant)?;
+    let mut ingests = Vec::new();
+    for queue in app.queues.of(tenant) {
+        if queue
+            .settings
+            .repository
+            .as_ref()
+            .is_some_and(|repository| push.moves(repository, &queue.settings.branch_ref()))
+        {
+            ingests.push(ingest(queue, Ingest::own(queue)));
+        }
+    }
+    join_all(ingests).await.into_iter().try_for_each(|ingested| ingested.map(drop))?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -26,7 +26,6 @@ use crate::http::routes::ledger::{Writing, ledger_of, not_found};
 use crate::http::routes::problems::OfCompletion;
 use crate::http::routes::stopped;
 use crate::http::upload_joins::{self, Joined};
-use crate::packages::after;
 
 /// How long a request waits while parts are joined: proxies give an answer up after 60 seconds.
 const JOINING_TIME_MAX: Duration = Duration::from_secs(40);
@@ -103,7 +102,7 @@ pub(in crate::http::routes) async fn complete_upload(
     }
     let by = named?;
     let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
-    let expires_at = after(writing.ledger.kept_from(), WAITING_MAX);
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     let end = UploadCommand::End { upload: id, file: Some(file.id()), expires_at };
     writing.submit_as(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
     app.requests.upload_joins.forget(&writing.tenant, id);

@@ -1,0 +1,124 @@
+//! The commands of a queue.
+
+use super::attempt::{AttemptEnd, Run};
+use super::commit::Commit;
+use super::names::{CommitId, Label, LinePosition, Mark, QueueName, RequestNumber};
+use super::queue::Promotion;
+use crate::digester::Digester;
+use crate::ledger::numbers::Sequence;
+use crate::ledger::text::Digest;
+
+/// The usual size of a queue with two requests in an event.
+const EVENT_BYTES_USUAL: usize = 2 << 10;
+
+/// A request to change a queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Command {
+    /// The queue.
+    pub queue: QueueName,
+    /// The change.
+    pub action: Action,
+}
+
+/// A change to a queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Creates the queue, or changes its number of slots.
+    Configure {
+        /// `max_concurrent` of the configuration.
+        slots: u32,
+    },
+    /// Pauses or resumes the admission of requests.
+    Pause(bool),
+    /// Follows the branch.
+    UpdateLine {
+        /// The line's latest event from before the branch was read. If there is a later one, the update is refused: a slow reader would
+        /// look like a force push to an older commit.
+        expected: Option<Sequence>,
+        /// The change.
+        update: LineUpdate,
+    },
+    /// Makes sure that the head has a request.
+    Ingest {
+        /// The head, which the line must have already.
+        head: CommitId,
+        /// Whether a full build is asked for.
+        force_full: bool,
+    },
+    /// Grants the lease on the next attempt of a request.
+    Take {
+        /// The new attempt.
+        attempt: AttemptId,
+        /// The name of the worker or CI system.
+        runner: Label,
+        /// The digest of a worker's secret. A secret holds one lease at a time, so a retry gets the same attempt.
+        lease: Option<Digest>,
+    },
+    /// Records where an attempt is built, or that it has started.
+    Progress {
+        /// The attempt.
+        attempt: AttemptId,
+        /// The build at a CI system.
+        run: Option<Run>,
+        /// Whether the build runs.
+        has_started: bool,
+    },
+    /// Ends an attempt.
+    Finish {
+        /// The attempt.
+        attempt: AttemptId,
+        /// How it ended.
+        end: AttemptEnd,
+    },
+    /// Records why the branch cannot be read, or that it can be read again.
+    ReportSource(Option<Label>),
+    /// Records a try to move the promoted ref.
+    ReportPromotion(Promotion),
+    /// Records that a webhook is done with the queue's events up to one.
+    AdvanceWebhook {
+        /// The name of the webhook.
+        webhook: Label,
+        /// The event.
+        up_to: Sequence,
+    },
+}
+
+/// Names an attempt within its queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AttemptId {
+    /// Its request.
+    pub request: RequestNumber,
+    /// Its mark.
+    pub mark: Mark,
+}
+
+/// A change of the first-parent line: a push, a force push, or a part of a long one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LineUpdate {
+    /// The newest commit that stays; `None` replaces the whole line.
+    pub keep: Option<LinePosition>,
+    /// The commits after it, oldest first.
+    pub commits: Vec<Commit>,
+}
+
+impl Command {
+    /// A digest of the part that a client chooses. Only ingests and pauses have idempotency keys; all others have random ids.
+    pub(in crate::ledger) fn digest(&self) -> u128 {
+        let (name, flag) = match &self.action {
+            // Without the head: a retry gets the first answer, also if the branch has moved.
+            Action::Ingest { force_full, .. } => ("ingest", *force_full),
+            Action::Pause(is_paused) => ("pause", *is_paused),
+            _ => ("internal", false),
+        };
+        let mut digester = Digester::new("plimsoll validation command 1");
+        digester.text(self.queue.as_str());
+        digester.text(name);
+        digester.number(flag.into());
+        digester.finish_128()
+    }
+
+    pub(in crate::ledger) fn event_bytes(&self) -> usize {
+        let Action::UpdateLine { update, .. } = &self.action else { return EVENT_BYTES_USUAL };
+        EVENT_BYTES_USUAL + update.commits.iter().map(Commit::event_bytes).sum::<usize>()
+    }
+}

@@ -1,0 +1,65 @@
+//! The events of a queue.
+
+use super::command::LineUpdate;
+use super::names::{CommitId, Label, QueueName, RequestNumber};
+use super::queue::Queue;
+use super::request::Request;
+use crate::ledger::numbers::Sequence;
+
+/// A change to a queue, with all its consequences.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Event {
+    /// The name of the queue.
+    pub name: QueueName,
+    /// The queue's previous event, by which its history is read without the other events of its tenant. 0 for the first one.
+    pub previous: Sequence,
+    /// The kind of change.
+    pub cause: Cause,
+    /// The queue afterwards.
+    pub queue: Queue,
+    /// The requests that have changed, as they are afterwards, by number.
+    pub requests: Vec<Request>,
+    /// The changes that webhooks report.
+    pub notices: Vec<Notice>,
+}
+
+/// The kind of an event. Each belongs to one [`Action`](super::command::Action).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Cause {
+    /// The queue was created, paused or resumed, or has another number of slots.
+    Configured,
+    /// The branch has moved.
+    LineUpdated(LineUpdate),
+    /// The head was ingested, and this is its request.
+    Ingested(RequestNumber),
+    /// A runner has taken an attempt.
+    AttemptTaken,
+    /// A build was found at its CI system, or has started.
+    AttemptProgressed,
+    /// An attempt has ended.
+    AttemptFinished,
+    /// Reading the branch has failed, or works again.
+    SourceReported,
+    /// The promoted ref was moved, or that has failed.
+    PromotionReported,
+    /// This webhook is done with the queue's events up to this one.
+    WebhookAdvanced(Label, Sequence),
+}
+
+/// A change of a request that webhooks report. The request is in [`Event::requests`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Notice {
+    /// It got a slot.
+    Started(RequestNumber),
+    /// It has a verdict.
+    Recorded {
+        /// The request.
+        request: RequestNumber,
+        /// Whether the trunk has another colour than before. Its first verdict counts as a change.
+        has_colour_changed: bool,
+        /// The last green commit before this verdict.
+        previous_green: Option<CommitId>,
+    },
+    /// It was cancelled or given up.
+    Cancelled(RequestNumber),
+}

@@ -1,0 +1,40 @@
+//! Stores the queue and the requests of an event, and maintains the indexes.
+
+use std::collections::BTreeMap;
+
+use super::commit::{CommitRequests, LineVerdict};
+use super::event::{Cause, Event};
+use super::line;
+use super::queue_state::QueueState;
+use super::row::QueueRow;
+use crate::ledger::rows::{Change, Key, Row, Rows};
+
+pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<Change>, State::Error> {
+    let state = QueueState { tenant, name: &event.name };
+    let mut rows = match (&event.cause, &event.queue.line) {
+        (Cause::LineUpdated(update), Some(line)) => line::changed_rows(&state, update, line.first)?,
+        _ => BTreeMap::new(),
+    };
+    let mut put = |row: QueueRow| rows.insert(row.key(), Some(row));
+    put(QueueRow::Queue(event.queue.clone()));
+    if let Cause::WebhookAdvanced(webhook, up_to) = &event.cause {
+        put(QueueRow::Webhook(webhook.clone(), *up_to));
+    }
+    for request in &event.requests {
+        let commit = &request.commit;
+        // A commit gets a new request only after the previous one has ended, so a request that changes is the latest.
+        let verdict = request.verdict().or(state.commit_requests(commit)?.and_then(|requests| requests.verdict));
+        put(QueueRow::CommitRequests(commit.clone(), CommitRequests { latest: request.number, verdict }));
+        if let Some(verdict) = request.verdict()
+            && let Some(position) = state.position(commit)?
+        {
+            put(QueueRow::Verdict(LineVerdict { position, commit: commit.clone(), verdict }));
+        }
+        put(QueueRow::Request(request.clone()));
+    }
+    let change = |(key, row)| match row {
+        Some(row) => Change::Put(Row::Validation(event.name.clone(), row)),
+        None => Change::Remove(Key::Validation(event.name.clone(), key)),
+    };
+    Ok(rows.into_iter().map(change).collect())
+}

@@ -1,0 +1,61 @@
+//! The rows that one queue has in the state of its tenant.
+
+use super::commit::{Commit, CommitRequests, LineVerdict, Location};
+use super::names::{CommitId, Label, LinePosition, RequestNumber};
+use super::queue::Queue;
+use super::request::Request;
+use crate::ledger::numbers::Sequence;
+
+/// The key of a row within its queue.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum QueueKey {
+    /// The queue itself.
+    Queue,
+    /// A request.
+    Request(RequestNumber),
+    /// A commit of the line.
+    Commit(LinePosition),
+    /// The index of the line by commit id, merged commits included.
+    Location(CommitId),
+    /// The index of requests by commit id.
+    CommitRequests(CommitId),
+    /// The index of the commits on the line that have a verdict.
+    Verdict(LinePosition),
+    /// The last event that a webhook is done with.
+    Webhook(Label),
+}
+
+/// A row of a queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum QueueRow {
+    /// See [`QueueKey::Queue`].
+    Queue(Queue),
+    /// See [`QueueKey::Request`].
+    Request(Request),
+    /// See [`QueueKey::Commit`].
+    Commit(LinePosition, Commit),
+    /// See [`QueueKey::Location`].
+    Location(CommitId, Location),
+    /// See [`QueueKey::CommitRequests`].
+    CommitRequests(CommitId, CommitRequests),
+    /// See [`QueueKey::Verdict`].
+    Verdict(LineVerdict),
+    /// See [`QueueKey::Webhook`].
+    Webhook(Label, Sequence),
+}
+
+impl QueueRow {
+    /// Its key.
+    #[must_use]
+    pub fn key(&self) -> QueueKey {
+        match self {
+            Self::Queue(_) => QueueKey::Queue,
+            Self::Request(request) => QueueKey::Request(request.number),
+            Self::Commit(position, _) => QueueKey::Commit(*position),
+            Self::Location(commit, _) => QueueKey::Location(commit.clone()),
+            Self::CommitRequests(commit, _) => QueueKey::CommitRequests(commit.clone()),
+            Self::Verdict(verdict) => QueueKey::Verdict(verdict.position),
+            Self::Webhook(name, _) => QueueKey::Webhook(name.clone()),
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Explains why a commit is green, or why it is not.
+
+use std::fmt::Write as _;
+
+use super::commit::LineVerdict;
+use super::names::CommitId;
+use super::queue::Queue;
+use super::queue_state::QueueState;
+use super::request::{Request, RequestState};
+use crate::ledger::rows::Rows;
+use crate::timestamp::UnixNanos;
+
+/// The explanation for one commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Why {
+    /// The reason, for programs.
+    pub reason: Reason,
+    /// The reason, for people.
+    pub sentence: String,
+    /// The latest request for the commit, or for the commit that merged it.
+    pub request: Option<Request>,
+}
+
+/// Where a commit stands by itself. A later green commit may contain it all the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reason {
+    /// It is not on the known part of the branch.
+    NotOnBranch,
+    /// It was never the head at an ingest.
+    NeverIngested,
+    /// Another head came while it waited.
+    Superseded,
+    /// It waits, and the queue is paused.
+    Paused,
+    /// All slots are in use.
+    WaitingForSlot,
+    /// It has a slot, and no runner has taken it.
+    WaitingForRunner,
+    /// An attempt is open.
+    Building,
+    /// Its build succeeded.
+    Green,
+    /// Its build failed twice.
+    Failed,
+    /// Its build was cancelled.
+    Cancelled,
+    /// Too many attempts ended without a result.
+    GivenUp,
+}
+
+impl Reason {
+    /// Its name in the API.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NotOnBranch => "not_on_branch",
+            Self::NeverIngested => "never_ingested",
+            Self::Superseded => "superseded",
+            Self::Paused => "paused",
+            Self::WaitingForSlot => "waiting_for_slot",
+            Self::WaitingForRunner => "waiting_for_runner",
+            Self::Building => "building",
+            Self::Green => "green",
+            Self::Failed => "failed",
+            Self::Cancelled => "cancelled",
+            Self::GivenUp => "given_up",
+        }
+    }
+}
+
+/// Explains a commit. `green` is the earliest green commit that contains it.
+pub fn why<State: Rows>(
+    state: &QueueState<'_, State>,
+    commit: &CommitId,
+    green: Option<&LineVerdict>,
+) -> Result<Why, State::Error> {
+    let queue = state.queue()?.unwrap_or_default();
+    let location = state.location(commit)?;
+    let Some(on_line) = location.map(|location| state.commit(location.position)).transpose()?.flatten() else {
+        let request = state.latest_request(commit)?;
+        let cause = match (&request, &queue.source_error) {
+            (Some(_), _) => "is no longer on the branch, or is older than the commits that are kept".to_owned(),
+            (None, Some(error)) => format!("was never ingested, and the branch cannot be read: {error}"),
+            (None, None) => "was never ingested, and has not been seen on the branch".to_owned(),
+        };
+        return Ok(Why { reason: Reason::NotOnBranch, sentence: format!("{} {cause}.", commit.short()), request });
+    };
+    let request = state.latest_request(&on_line.id)?;
+    let (reason, predicate) = describe(state, &queue, request.as_ref())?;
+    let mut sentence = if on_line.id == *commit {
+        format!("{} {predicate}", commit.short())
+    } else {
+        format!("{} was merged by {}, which {predicate}", commit.short(), on_line.id.short())
+    };
+    match (green, queue.head()) {
+        (Some(green), _) if green.commit != on_line.id => {
+            let _ = write!(sentence, "; {} contains it and is green", green.commit.short());
+        }
+        (None, Some(head)) if *head != on_line.id && matches!(reason, Reason::NeverIngested | Reason::Superseded) => {
+            let (_, predicate) = describe(state, &queue, state.latest_request(head)?.as_ref())?;
+            let _ = write!(sentence, "; the head {} contains it and {predicate}", head.short());
+        }
+        _ => {}
+    }
+    sentence.push('.');
+    Ok(Why { reason, sentence, request })
+}
+
+/// The state of a request, as the rest of a sentence about its commit.
+fn describe<State: Rows>(
+    state: &QueueState<'_, State>,
+    queue: &Queue,
+    request: Option<&Request>,
+) -> Result<(Reason, String), State::Error> {
+    let Some(request) = request else { return Ok((Reason::NeverIngested, "was never ingested".to_owned())) };
+    let (since, attempts, last) = (time(request.waiting_since()), request.attempts.len(), request.attempts.last());
+    let runner =
+        last.map_or("", |last| last.run.as_ref().and_then(|run| run.url.as_ref()).unwrap_or(&last.runner).as_str());
+    let detail = last.and_then(|last| last.end.as_ref()).map(|end| end.detail.as_str());
+    let detail = detail.filter(|detail| !detail.is_empty()).map(|detail| format!(" ({detail})")).unwrap_or_default();
+    Ok(match (request.state, request.open_attempt()) {
+        (RequestState::Accepted, _) if queue.is_paused => {
+            (Reason::Paused, format!("has been waiting since {since}, and the queue is paused"))
+        }
+        (RequestState::Accepted, _) => {
+            let holders = state.known_requests(&queue.processing)?;
+            let holders: Vec<&str> = holders.iter().map(|holder| holder.commit.short()).collect();
+            (Reason::WaitingForSlot, format!("has been waiting since {since} for the slot of {}", holders.join(" or ")))
+        }
+        (RequestState::Processing, None) => {
+            let text = format!("has been waiting since {since} for a runner to take attempt {}", attempts + 1);
+            (Reason::WaitingForRunner, text)
+        }
+        (RequestState::Processing, Some(open)) => {
+            let activity = if open.started_at.is_some() { "building" } else { "starting" };
+            let since = time(open.started_at.unwrap_or(open.taken_at));
+            (Reason::Building, format!("has been {activity} on {runner} since {since}, in attempt {attempts}"))
+        }
+        (RequestState::Superseded, _) => {
+            let newer = state.known_request(request.superseded_by.unwrap_or(queue.latest_request))?;
+            (Reason::Superseded, format!("was superseded by {} while it waited", newer.commit.short()))
+        }
+        (RequestState::Succeeded, _) => {
+            let flaky = if request.is_flaky() { ", but is flaky: its first build failed" } else { "" };
+            (Reason::Green, format!("has been green since {since}{flaky}"))
+        }
+        (RequestState::Failed, _) => {
+            (Reason::Failed, format!("is red: its build failed twice, last on {runner}{detail}"))
+        }
+        (RequestState::Cancelled, _) => {
+            (Reason::Cancelled, format!("has no verdict: its build on {runner} was cancelled at {since}"))
+        }
+        (RequestState::GivenUp, _) => {
+            (Reason::GivenUp, format!("has no verdict: it was given up after {attempts} attempts{detail}"))
+        }
+    })
+}
+
+/// A time to the second.
+fn time(at: UnixNanos) -> String {
+    let text = at.to_text();
+    format!("{} {} UTC", &text[..10], &text[11..19])
+}

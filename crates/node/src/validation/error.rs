@@ -1,0 +1,44 @@
+//! The errors of operations on a queue.
+
+use plimsoll_cluster::blobs::BlobError;
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::ledger::Refusal;
+use plimsoll_domain::ledger::validation::Label;
+use plimsoll_scm::ScmError;
+use plimsoll_store::ledger::LedgerError;
+use thiserror::Error;
+
+/// An operation on a queue has failed. All operations may be repeated.
+#[derive(Debug, Error)]
+pub(crate) enum QueueError {
+    /// The ledger refuses the command, or has no quorum.
+    #[error(transparent)]
+    Submit(#[from] SubmitError),
+    /// The local replica cannot be read.
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    /// A log cannot be stored or read.
+    #[error(transparent)]
+    Log(#[from] BlobError),
+    /// The repository cannot be reached.
+    #[error(transparent)]
+    Source(#[from] ScmError),
+    /// The branch does not exist.
+    #[error("the repository has no branch {0}")]
+    BranchNotFound(String),
+    /// An ingest takes long, and continues in the background.
+    #[error("the branch is still being fetched")]
+    StillFetching,
+}
+
+impl From<Refusal> for QueueError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Submit(refusal.into())
+    }
+}
+
+/// Whether two errors differ in their numbers at most. Messages of git have durations and addresses, which are not worth an event each.
+pub(super) fn is_same_cause(one: Option<&Label>, other: Option<&Label>) -> bool {
+    let words = |error: &Label| error.as_str().replace(|letter: char| letter.is_ascii_hexdigit(), "");
+    one.map(words) == other.map(words)
+}

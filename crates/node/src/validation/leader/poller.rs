@@ -1,0 +1,91 @@
+//! Polls branches. One request to a repository serves all its queues, and an unchanged head costs a few local reads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use plimsoll_domain::ledger::validation::{Action, CommitId, Label, needs_ingest};
+use tokio::time::sleep;
+
+use crate::validation::error::{QueueError, is_same_cause};
+use crate::validation::ingest::ingest_patiently;
+use crate::validation::queue_handle::{QueueHandle, own_actor};
+use crate::validation::queues::Queues;
+
+/// How many queues of one repository are ingested at a time.
+const INGESTS_MAX: usize = 4;
+
+/// Pollers start this far apart, so that a new leader does not call all repositories at once.
+const STAGGER: Duration = Duration::from_millis(30);
+
+/// Polls the queues that have the same repository and interval.
+pub(super) struct Poller {
+    queues: Vec<Arc<QueueHandle>>,
+    interval: Duration,
+    delay: Duration,
+}
+
+pub(super) fn pollers(queues: &Queues) -> Vec<Poller> {
+    let mut pollers: Vec<Poller> = Vec::new();
+    for queue in queues.all().cloned() {
+        let Some(interval) = queue.settings.poll else { continue };
+        let delay = pollers.last().map_or(Duration::ZERO, |last| last.delay + STAGGER);
+        let fits =
+            |poller: &&mut Poller| poller.interval == interval && Arc::ptr_eq(&poller.queues[0].source, &queue.source);
+        match pollers.iter_mut().find(fits) {
+            Some(poller) => poller.queues.push(queue),
+            None => pollers.push(Poller { queues: vec![queue], interval, delay }),
+        }
+    }
+    pollers
+}
+
+impl Poller {
+    pub(super) async fn run(self) {
+        let branches: Vec<String> = self.queues.iter().map(|queue| queue.settings.branch_ref()).collect();
+        let branches: Vec<&str> = branches.iter().map(String::as_str).collect();
+        sleep(self.delay).await;
+        loop {
+            let heads = &self.queues[0].source.refs(&branches).await;
+            let polls = futures_util::stream::iter(self.queues.iter().zip(&branches));
+            let polling = polls.for_each_concurrent(INGESTS_MAX, |(queue, branch)| async move {
+                let polled = match heads {
+                    Ok(heads) => poll(queue, heads.get(*branch)).await,
+                    Err(error) => Err(error.clone().into()),
+                };
+                if let Err(error) = report(queue, polled).await {
+                    tracing::warn!(queue = %queue.settings.name, %error, "cannot ingest the head of a branch");
+                }
+            });
+            polling.await;
+            sleep(self.interval).await;
+        }
+    }
+}
+
+async fn poll(queue: &QueueHandle, head: Option<&CommitId>) -> Result<(), QueueError> {
+    let head = head.ok_or_else(|| QueueError::BranchNotFound(queue.settings.branch.clone()))?;
+    if queue.read(|state| needs_ingest(state, head, queue.ledger.now())).await? {
+        Box::pin(ingest_patiently(queue)).await?;
+    }
+    Ok(())
+}
+
+/// Records in the ledger why the branch cannot be read, so that every node shows it.
+async fn report(queue: &QueueHandle, polled: Result<(), QueueError>) -> Result<(), QueueError> {
+    let error = match polled {
+        Ok(()) => None,
+        Err(error @ (QueueError::Source(_) | QueueError::BranchNotFound(_))) => Some(Label::new(&error.to_string())),
+        Err(error) => return Err(error),
+    };
+    if is_same_cause(error.as_ref(), queue.state().await?.source_error.as_ref()) {
+        return Ok(());
+    }
+    match &error {
+        Some(error) => tracing::warn!(queue = %queue.settings.name, %error, "cannot read the branch of a queue"),
+        None => tracing::info!(queue = %queue.settings.name, "the branch of a queue can be read again"),
+    }
+    queue.create().await?;
+    queue.submit(&own_actor(), Action::ReportSource(error)).await?;
+    Ok(())
+}

@@ -1,0 +1,3 @@
+//! The CI systems that a queue can have as its runner.
+
+pub(super) mod fake;

@@ -1,0 +1,118 @@
+//! The node's side of a worker's three calls: take, renew and finish. Each may be repeated at any node.
+
+use std::time::Duration;
+
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::ledger::validation::{Action, Attempt, AttemptEnd, AttemptId, Label, RequestNumber, Run};
+use plimsoll_domain::ledger::{Actor, Digest, Refusal};
+use plimsoll_wire::peer::ledger::LeaseCall;
+use tokio::time::{Instant, sleep_until};
+
+use super::error::QueueError;
+use super::logs;
+use super::queue_handle::{LocalState, QueueHandle};
+use super::runner::Build;
+
+/// A worker that calls.
+pub(crate) struct Worker<'a> {
+    pub(crate) queue: &'a QueueHandle,
+    pub(crate) actor: &'a Actor,
+    /// The digest of the secret of its lease.
+    pub(crate) lease: Digest,
+}
+
+/// An attempt as clients name it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct AttemptPath {
+    pub(crate) request: RequestNumber,
+    /// The index among the attempts of the request.
+    pub(crate) index: usize,
+}
+
+/// The content of a heartbeat.
+pub(crate) struct Renewal<'a> {
+    pub(crate) has_started: bool,
+    pub(crate) run: Option<Run>,
+    pub(crate) output: &'a str,
+    pub(crate) output_offset: u64,
+}
+
+impl AttemptPath {
+    pub(crate) async fn read(self, queue: &QueueHandle) -> Result<Option<Attempt>, QueueError> {
+        let request = queue.read(|state| state.request(self.request)).await?;
+        Ok(request.and_then(|request| request.attempts.into_iter().nth(self.index)))
+    }
+}
+
+impl Worker<'_> {
+    /// Takes the next attempt of the oldest request that needs one, and waits up to `wait` for such a request.
+    pub(crate) async fn take(&self, name: &Label, wait: Duration) -> Result<Option<Build>, QueueError> {
+        let (queue, until) = (self.queue, Instant::now() + wait);
+        let mut changes = queue.subscribe();
+        // A node that is cut off would have no work for ever. An error sends the worker to another one.
+        queue.ledger.catch_up_with_latest().await?;
+        loop {
+            let processing =
+                |state: &LocalState<'_>| state.known_requests(&state.queue()?.unwrap_or_default().processing);
+            let requests = queue.read(processing).await?;
+            for request in &requests {
+                if let Some(open) = request.open_attempt().filter(|open| open.lease == Some(self.lease)) {
+                    return Ok(Some(Build::new(&queue.settings.name, request, open)));
+                }
+            }
+            if let Some(request) = requests.iter().find(|request| request.awaits_runner()) {
+                let attempt = AttemptId { request: request.number, mark: queue.ledger.draw_mark() };
+                match queue
+                    .submit(self.actor, Action::Take { attempt, runner: name.clone(), lease: Some(self.lease) })
+                    .await
+                {
+                    // The next read shows whether another worker was faster.
+                    Ok(_) | Err(SubmitError::Refused(Refusal::LeaseLost)) => continue,
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            tokio::select! {
+                biased;
+                () = queue.stopped() => return Ok(None),
+                () = changes.next() => {}
+                () = sleep_until(until) => return Ok(None),
+            }
+        }
+    }
+
+    pub(crate) async fn renew(&self, path: AttemptPath, renewal: Renewal<'_>) -> Result<(), QueueError> {
+        let Renewal { has_started, run, output, output_offset } = renewal;
+        let (id, attempt) = self.own_attempt(path).await?;
+        if attempt.end.is_some() {
+            return Err(Refusal::LeaseLost.into());
+        }
+        let tail = logs::tail(output);
+        let offset = output_offset.saturating_add((output.len() - tail.len()) as u64);
+        self.queue.ledger.call_lease(id.mark, LeaseCall::Renew { offset, output: tail.into() }).await?;
+        if (has_started && attempt.started_at.is_none()) || (run.is_some() && attempt.run.is_none()) {
+            self.queue.submit(self.actor, Action::Progress { attempt: id, run, has_started }).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn finish(&self, path: AttemptPath, mut end: AttemptEnd, output: &str) -> Result<(), QueueError> {
+        let (id, attempt) = self.own_attempt(path).await?;
+        if attempt.end.is_none() {
+            // This fails during a failover, so the worker retries and its log is not lost.
+            let streamed = logs::streamed(self.queue, id.mark).await?;
+            end.log = logs::store(self.queue, id, if output.is_empty() { &streamed } else { output }).await;
+        }
+        self.queue.submit(self.actor, Action::Finish { attempt: id, end }).await?;
+        Ok(())
+    }
+
+    /// An attempt that was granted to this worker, perhaps a moment ago at another node.
+    async fn own_attempt(&self, path: AttemptPath) -> Result<(AttemptId, Attempt), QueueError> {
+        if path.read(self.queue).await?.is_none() {
+            self.queue.ledger.catch_up_with_latest().await?;
+        }
+        let attempt = path.read(self.queue).await?.filter(|attempt| attempt.lease == Some(self.lease));
+        let attempt = attempt.ok_or(Refusal::LeaseLost)?;
+        Ok((AttemptId { request: path.request, mark: attempt.mark }, attempt))
+    }
+}

@@ -1,0 +1,61 @@
+//! The range reads of validation queues. Single rows are read through [`QueueState`](plimsoll_domain::ledger::validation::QueueState).
+
+use std::ops::Bound;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::validation::{Colour, CommitId, LinePosition, LineVerdict, QueueKey, QueueName, QueueRow};
+use plimsoll_domain::ledger::{Row, Rows as _};
+use plimsoll_wire::record::ledger::decode_row;
+
+use super::{AsOf, Ledger, LedgerError, layout};
+use crate::engine::{Direction, KeyRange, Table};
+
+impl Ledger {
+    /// Changes with each event of a queue, and is `None` while one is applied. Reads between two equal values are consistent.
+    #[must_use]
+    pub fn queue_as_of(&self, tenant: &TenantId, queue: &QueueName) -> Option<AsOf> {
+        self.changes.as_of(&layout::queue_row(tenant, queue, &QueueKey::Queue))
+    }
+
+    /// The earliest green commit at or after a position of the line.
+    pub fn first_green(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+        from: LinePosition,
+    ) -> Result<Option<LineVerdict>, LedgerError> {
+        let at = |position| Bound::Included(layout::queue_row(tenant, queue, &QueueKey::Verdict(position)));
+        for row in self.queue_rows(tenant, KeyRange { start: at(from), end: at(LinePosition::new(u64::MAX)) }) {
+            if let QueueRow::Verdict(found) = row?
+                && found.verdict.colour == Colour::Green
+            {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Up to `limit` commits of the branch whose ids begin with these lower-case digits.
+    pub fn commits_by_prefix(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+        digits: &str,
+        limit: usize,
+    ) -> Result<Vec<CommitId>, LedgerError> {
+        let mut commits = Vec::new();
+        for row in self.queue_rows(tenant, KeyRange::prefix(&layout::locations(tenant, queue, digits))).take(limit) {
+            if let QueueRow::Location(commit, _) = row? {
+                commits.push(commit);
+            }
+        }
+        Ok(commits)
+    }
+
+    fn queue_rows(&self, tenant: &TenantId, range: KeyRange) -> impl Iterator<Item = Result<QueueRow, LedgerError>> {
+        self.engine().scan(Table::LedgerState, range, Direction::Forward).map(|row| match decode_row(&row?.1)? {
+            Row::Validation(_, row) => Ok(row),
+            _ => Err(self.tenant(tenant).damaged("a row is not the one of its key")),
+        })
+    }
+}

@@ -1,0 +1,204 @@
+//! The questions and answers.
+
+use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::ledger::packages::{self, NewFile, Retention};
+use plimsoll_domain::ledger::validation::Mark;
+use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives};
+
+use super::decided::Decided;
+use crate::peer::{EXTENDS_LEDGER, HAS_LEDGER, HAS_VALIDATION};
+use crate::record::ledger::{Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart};
+
+/// A question of one node to another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Question {
+    /// Asks for the node's ledger and its leader.
+    Standing,
+    /// Will you be of this ledger? It is being formed, and the answer binds for a while.
+    Accept(LedgerId),
+    /// Let me follow the log. For the leader.
+    Join {
+        /// The ledger.
+        ledger: LedgerId,
+        /// The seat of the asker.
+        seat: SeatId,
+    },
+    /// A candidate asks for a vote.
+    Vote {
+        /// The recipient.
+        to: StoredSeat,
+        /// The candidate.
+        ballot: Ballot,
+        /// The end of the candidate's log.
+        last: Option<LogPlace>,
+    },
+    /// The leader brings entries of the log, or shows that it leads.
+    Append {
+        /// The recipient.
+        to: StoredSeat,
+        /// The leader and its term.
+        ballot: Ballot,
+        /// The place before the entries.
+        previous: Option<LogPlace>,
+        /// The entries.
+        entries: Vec<LogEntry>,
+        /// Up to where the log is decided.
+        committed: Option<LogPlace>,
+    },
+    /// The log begins later than the seat has it: the events up to there have to be fetched.
+    CatchUp {
+        /// The recipient.
+        to: StoredSeat,
+        /// The leader and its term.
+        ballot: Ballot,
+        /// The state to catch up to.
+        reached: Reached,
+    },
+    /// Which events follow?
+    Events {
+        /// The ledger.
+        ledger: LedgerId,
+        /// Whose events.
+        tenant: TenantId,
+        /// The last one that is known.
+        after: Sequence,
+    },
+    /// Which long texts follow, by their digests?
+    Texts {
+        /// The ledger.
+        ledger: LedgerId,
+        /// Whose texts.
+        tenant: TenantId,
+        /// The last one that was named.
+        after: Option<Digest>,
+    },
+    /// Asks for a long text.
+    Text {
+        /// The ledger.
+        ledger: LedgerId,
+        /// Whose text.
+        tenant: TenantId,
+        /// Which one.
+        text: Digest,
+    },
+    /// Commands that clients gave to another node. For the leader.
+    Commands {
+        /// The ledger.
+        ledger: LedgerId,
+        /// The commands.
+        commands: Vec<Command>,
+    },
+    /// Up to where must a read have applied the log, to see all that was answered before now? For the leader.
+    ReadFrom(LedgerId),
+    /// How far have the events of each tenant come?
+    Tenants(LedgerId),
+    /// A call about the lease on an attempt. For the leader.
+    Lease(LedgerId, Mark, LeaseCall),
+}
+
+/// A call about a worker's lease. The caller has checked the client's right to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LeaseCall {
+    /// Renews the lease.
+    Renew {
+        /// Where `output` begins in the whole output of the build.
+        offset: u64,
+        /// New output.
+        output: Vec<u8>,
+    },
+    /// Reads the output so far.
+    ReadOutput,
+}
+
+/// A summary of a ledger at an entry of its log: Raft's snapshot metadata.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reached {
+    /// The place.
+    pub place: LogPlace,
+    /// The membership.
+    pub seats: Seats,
+    /// Which entry said so.
+    pub seats_by: Option<LogPlace>,
+    /// The number of the latest event of each tenant.
+    pub tenants: Vec<(TenantId, Sequence)>,
+}
+
+/// An answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Answer {
+    /// To [`Question::Standing`].
+    Standing {
+        /// The seat of the node; `None` where it is of no ledger.
+        seat: Option<StoredSeat>,
+        /// The leader, as far as the node knows.
+        leader: Option<NodeId>,
+        /// The ledgers that its own went on from, the latest last.
+        former: Vec<FormerLedger>,
+        /// The last entry of its log.
+        last: Option<LogPlace>,
+        /// Up to which entry of the log it has applied all.
+        applied: u64,
+        /// How many events it has.
+        events: u64,
+        /// The digest of its state.
+        digest: u128,
+        /// The version of the rules by which events lead to a state.
+        fold_version: u64,
+    },
+    /// It is so, or will be.
+    Yes,
+    /// It is not so, or will not be.
+    No,
+    /// Ask this node, if any: the one that was asked does not lead.
+    Elsewhere(Option<NodeId>),
+    /// To [`Question::Vote`].
+    Vote {
+        /// The seat's last vote.
+        ballot: Ballot,
+        /// Whether this candidate has its vote.
+        is_granted: bool,
+        /// The end of its log.
+        last: Option<LogPlace>,
+    },
+    /// To [`Question::Append`]: the entries are on its disk, all or up to a place.
+    Appended(Option<Option<LogPlace>>),
+    /// To [`Question::Append`]: its log has another entry at the place before these.
+    Conflict,
+    /// To Raft requests: another seat was elected.
+    Outvoted(Ballot),
+    /// To [`Question::Texts`]. None where there are no more.
+    Texts(Vec<Digest>),
+    /// To [`Question::Events`]: the next ones, with the long texts that they name. None where there are no more. To [`Question::Text`]: that
+    /// text, as far as it is there.
+    Events {
+        /// The parts of the texts.
+        texts: Vec<TextPart>,
+        /// The events.
+        events: Vec<RecordedEvent>,
+    },
+    /// To [`Question::Commands`]: the outcome of each.
+    Decided(Vec<Decided>),
+    /// To [`Question::Tenants`]: the number of the latest event of each.
+    Tenants(Vec<(TenantId, Sequence)>),
+    /// To [`Question::ReadFrom`]: the index of the log.
+    Index(u64),
+    /// To [`Question::Lease`]: the output of the build; empty for a renewal.
+    Output(Vec<u8>),
+}
+
+/// The version of the protocol from which on nodes know a command, and the events that it may lead to.
+///
+/// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
+#[must_use]
+pub const fn known_since(command: &CommandBody) -> u16 {
+    match command {
+        CommandBody::Directives(directives::Command::RecordPullRequest(_))
+        | CommandBody::Packages(
+            packages::Command::AddFile { file: NewFile { is_executable: true, .. }, .. }
+            | packages::Command::ChangeRetention { change: Retention::Restored { .. }, .. }
+            | packages::Command::Delete(_),
+        ) => EXTENDS_LEDGER,
+        CommandBody::Directives(_) | CommandBody::Packages(_) => HAS_LEDGER,
+        CommandBody::Validation(_) => HAS_VALIDATION,
+    }
+}

@@ -1,0 +1,113 @@
+//! The forms of queues, requests and commits. Rows, payloads of events and forwarded commands all use them.
+//!
+//! **The names and the order of the fields below are the format.** A field that is added in `domain` does not compile until it is listed
+//! here, where it needs a new version.
+
+mod form;
+
+use plimsoll_domain::ledger::packages::PackageId;
+use plimsoll_domain::ledger::validation::{
+    Attempt, AttemptEnd, AttemptId, AttemptOutcome, Colour, Commit, CommitId, CommitRequests, Label, Line,
+    LinePosition, LineUpdate, LineVerdict, Location, Mark, Promotion, Queue, QueueRow, Request, RequestNumber,
+    RequestState, Run, Verdict,
+};
+use plimsoll_domain::ledger::{Digest, Sequence};
+use plimsoll_domain::timestamp::UnixNanos;
+use serde::{Deserialize, Serialize};
+
+use self::form::structs;
+pub(crate) use self::form::{Form, Recorded, read};
+use crate::record::RecordError;
+
+structs! {
+    Queue as QueueV1 {
+        slots: u32,
+        is_paused: bool,
+        line: Option<Line>,
+        last_green: Option<LineVerdict>,
+        last_validated: Option<LineVerdict>,
+        latest_request: RequestNumber,
+        waiting: Vec<RequestNumber>,
+        processing: Vec<RequestNumber>,
+        source_error: Option<Label>,
+        promotion: Option<Promotion>,
+        changed_by: Sequence
+    }
+    Line as LineV1 { first: LinePosition, last: LinePosition, head: CommitId, changed_by: Sequence }
+    LineUpdate as LineUpdateV1 { keep: Option<LinePosition>, commits: Vec<Commit> }
+    Promotion as PromotionV1 { commit: CommitId, error: Option<Label> }
+    Commit as CommitV1 { id: CommitId, title: Label, author: Label, committed_at: UnixNanos, merged: Vec<CommitId> }
+    Location as LocationV1 { position: LinePosition, is_merged: bool }
+    Verdict as VerdictV1 { colour: Colour, request: RequestNumber, at: UnixNanos }
+    LineVerdict as LineVerdictV1 { position: LinePosition, commit: CommitId, verdict: Verdict }
+    CommitRequests as CommitRequestsV1 { latest: RequestNumber, verdict: Option<Verdict> }
+    Request as RequestV1 {
+        number: RequestNumber,
+        commit: CommitId,
+        title: Label,
+        previous: Option<RequestNumber>,
+        retries: u32,
+        is_forced: bool,
+        state: RequestState,
+        state_since: UnixNanos,
+        accepted_by: Sequence,
+        accepted_at: UnixNanos,
+        admitted_at: Option<UnixNanos>,
+        base: Option<CommitId>,
+        superseded_by: Option<RequestNumber>,
+        retry_at: Option<UnixNanos>,
+        attempts: Vec<Attempt>
+    }
+    Attempt as AttemptV1 {
+        mark: Mark,
+        runner: Label,
+        lease: Option<Digest>,
+        taken_at: UnixNanos,
+        run: Option<Run>,
+        started_at: Option<UnixNanos>,
+        ended_at: Option<UnixNanos>,
+        end: Option<AttemptEnd>
+    }
+    AttemptId as AttemptIdV1 { request: RequestNumber, mark: Mark }
+    AttemptEnd as AttemptEndV1 { outcome: AttemptOutcome, detail: Label, log: Option<PackageId> }
+    Run as RunV1 { id: Label, url: Option<Label> }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum QueueRowV1 {
+    Queue(QueueV1),
+    Request(RequestV1),
+    Commit(u64, CommitV1),
+    Location(String, LocationV1),
+    CommitRequests(String, CommitRequestsV1),
+    Verdict(LineVerdictV1),
+    Webhook(String, u64),
+}
+
+impl Recorded for QueueRow {
+    type Form = QueueRowV1;
+
+    fn write(&self) -> QueueRowV1 {
+        match self {
+            Self::Queue(queue) => QueueRowV1::Queue(queue.write()),
+            Self::Request(request) => QueueRowV1::Request(request.write()),
+            Self::Commit(position, commit) => QueueRowV1::Commit(position.write(), commit.write()),
+            Self::Location(commit, location) => QueueRowV1::Location(commit.write(), location.write()),
+            Self::CommitRequests(commit, requests) => QueueRowV1::CommitRequests(commit.write(), requests.write()),
+            Self::Verdict(verdict) => QueueRowV1::Verdict(verdict.write()),
+            Self::Webhook(name, up_to) => QueueRowV1::Webhook(name.write(), up_to.write()),
+        }
+    }
+
+    fn read(row: QueueRowV1) -> Result<Self, RecordError> {
+        Ok(match row {
+            QueueRowV1::Queue(queue) => Self::Queue(read(queue)?),
+            QueueRowV1::Request(request) => Self::Request(read(request)?),
+            QueueRowV1::Commit(position, commit) => Self::Commit(read(position)?, read(commit)?),
+            QueueRowV1::Location(commit, location) => Self::Location(read(commit)?, read(location)?),
+            QueueRowV1::CommitRequests(commit, requests) => Self::CommitRequests(read(commit)?, read(requests)?),
+            QueueRowV1::Verdict(verdict) => Self::Verdict(read(verdict)?),
+            QueueRowV1::Webhook(name, up_to) => Self::Webhook(read(name)?, read(up_to)?),
+        })
+    }
+}
