@@ -6,19 +6,21 @@
 //! - `options`: the settings.
 //! - `signature`, `delivery`: verify and parse a webhook; `webhook_reports` finds its pull requests in the ledger.
 //! - `poller` polls for a tenant, `repository_poll` one repository; `repository` groups pull requests.
-//! - `rate_limited_client` respects the limits that `response_class` reads from responses; `api` sends a request.
+//! - `rate_limited_client` is the poller's client.
+//! - `api` sends a request, `response_class` reads the response, and `rate_limit` tracks pauses. The runner for GitHub Actions uses them too.
 //! - `records`: the poller's interface to the ledger.
 
 pub(crate) mod api;
 pub(crate) mod delivery;
-mod link_header;
+pub(crate) mod link_header;
 mod options;
 pub(crate) mod poller;
+pub(crate) mod rate_limit;
 pub(crate) mod rate_limited_client;
 pub(crate) mod records;
 mod repository;
 mod repository_poll;
-mod response_class;
+pub(crate) mod response_class;
 mod secret;
 pub(crate) mod signature;
 #[cfg(test)]

@@ -1,21 +1,46 @@
 //! Checks the URLs of external servers, and connects to them.
 
+mod connection;
+mod url;
+
 use std::io;
+use std::sync::Arc;
+use std::time::Duration;
 
 use http::Uri;
 use plimsoll_cluster::net::{Connector, Stream};
 use plimsoll_dial::https::Https;
+use tokio::time::timeout;
+
+pub(crate) use connection::{Answer, Connection, Keep, Unanswered};
+pub(crate) use url::Url;
+
+/// The time for the name lookup and the handshakes.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Opens HTTP connections. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Dialer {
+    pub(crate) connector: Arc<dyn Connector>,
+    /// The certificate authorities. Without them, connections to `https` URLs fail.
+    pub(crate) https: Option<Https>,
+}
+
+impl Dialer {
+    /// Connects to the server of a URL.
+    pub(crate) async fn open(&self, url: &Url) -> Result<Connection, Unanswered> {
+        let https = self.https.as_ref().filter(|_| url.is_https());
+        if url.is_https() && https.is_none() {
+            return Err(io::Error::other("the system has no usable certificate authorities").into());
+        }
+        let connecting = timeout(CONNECT_TIME_MAX, connect(&*self.connector, https, url.server()));
+        Connection::over(connecting.await.map_err(io::Error::from)??).await
+    }
+}
 
 /// An address of HTTP or HTTPS that has a host, and neither user, query nor fragment.
 pub(crate) fn plain_address(text: &str) -> Option<Uri> {
-    let uri: Uri = text.parse().ok()?;
-    let authority = uri.authority()?;
-    let is_plain = matches!(uri.scheme_str(), Some("https" | "http"))
-        && !authority.as_str().contains('@')
-        && !authority.host().is_empty()
-        && uri.query().is_none()
-        && !text.contains('#');
-    is_plain.then_some(uri)
+    Url::parse(text).ok().map(|url| url.0).filter(|uri| uri.query().is_none())
 }
 
 /// Connects to a port of a server, with TLS where there is `https`.

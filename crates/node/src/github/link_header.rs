@@ -1,7 +1,7 @@
 //! The header `Link` (RFC 8288), by which GitHub names the next page.
 
 /// The address that a header gives for the next page.
-pub(super) fn next(link: &str) -> Option<&str> {
+pub(crate) fn next(link: &str) -> Option<&str> {
     let mut rest = link;
     while let Some((_, after)) = rest.split_once('<') {
         let (address, after) = after.split_once('>')?;

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::repository::ListedRepositories;
 use super::secret::{self, Secret};
-use crate::remote_server::plain_address;
+use crate::remote_server::{Url, plain_address};
 
 /// The most tokens, and the most secrets of webhooks: each token has a task of its own.
 const SECRETS_MAX: usize = 256;
@@ -99,18 +99,14 @@ impl ApiAddress {
     }
 
     /// What its paths begin with.
-    pub(super) fn path(&self) -> &str {
+    pub(crate) fn path(&self) -> &str {
         &self.path
     }
 
-    /// Where to connect.
-    pub(super) fn server(&self) -> (&str, u16) {
-        (&self.host, self.effective_port(self.port))
-    }
-
-    /// The host, with the port where it is said.
-    pub(super) fn authority(&self) -> String {
-        with_port(&self.host, self.port)
+    /// The URL of its server.
+    pub(super) fn origin(&self) -> Url {
+        let origin = format!("{}://{}", self.scheme(), with_port(&self.host, self.port));
+        Url::parse(&origin).expect("the parts come from a valid URL")
     }
 
     /// The prefix of the web URLs of this API's pull requests.
@@ -121,7 +117,7 @@ impl ApiAddress {
     }
 
     /// The path and query of an address that GitHub gives; `None` where it is of another host.
-    pub(super) fn path_here(&self, address: &str) -> Option<String> {
+    pub(crate) fn path_here(&self, address: &str) -> Option<String> {
         let uri: Uri = address.parse().ok()?;
         let is_here = match (uri.scheme_str(), uri.authority()) {
             (None, None) => true,
@@ -217,7 +213,7 @@ mod tests {
             ("http://[::1]", ("[::1]", 80), "http://[::1]/"),
         ] {
             let read = ApiAddress::parse(api).unwrap();
-            assert_eq!((read.server(), read.web()), (server, web.to_owned()), "{api}");
+            assert_eq!((read.origin().server(), read.web()), (server, web.to_owned()), "{api}");
         }
         for form in [
             "",

@@ -7,22 +7,13 @@ use http::{HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
-use serde::Deserialize;
-use tokio::time::Instant;
 
-use super::api::{API_VERSION, Answer, Api, Unanswered};
+use super::api::{API_VERSION, Api, error_message};
 use super::options::ApiAddress;
-use super::response_class::{Allowance, Limit, ResponseClass, limited};
+use super::rate_limit::RateLimit;
+use super::response_class::{Allowance, ResponseClass};
 use crate::metrics::{GithubMetrics, Outcome};
-
-/// The longest pause after a secondary limit, where GitHub does not ask for a longer one.
-const PAUSE_MAX: Duration = Duration::from_secs(3_600);
-
-/// How long after a pause another secondary limit still counts as the same trouble.
-const CALM: Duration = Duration::from_secs(3_600);
-
-/// The most characters of GitHub's own explanation that go into the log.
-const MESSAGE_CHARS_MAX: usize = 200;
+use crate::remote_server::{Answer, Unanswered};
 
 /// A client that backs off when GitHub asks for it.
 pub(crate) struct RateLimitedClient {
@@ -32,10 +23,7 @@ pub(crate) struct RateLimitedClient {
     metrics: Arc<GithubMetrics>,
     /// The remaining rate limit, as GitHub last reported it.
     allowance: Option<Allowance>,
-    /// When it has some again, if it has none.
-    exhausted_until: Option<Instant>,
-    /// The pause after the latest secondary limit, and its end.
-    paused: Option<(Duration, Instant)>,
+    limit: RateLimit,
 }
 
 /// A successful response.
@@ -68,8 +56,8 @@ pub(super) enum PollError {
 }
 
 impl RateLimitedClient {
-    pub(crate) const fn new(api: Api, tenant: TenantId, clock: WallClock, metrics: Arc<GithubMetrics>) -> Self {
-        Self { api, tenant, clock, metrics, allowance: None, exhausted_until: None, paused: None }
+    pub(crate) fn new(api: Api, tenant: TenantId, clock: WallClock, metrics: Arc<GithubMetrics>) -> Self {
+        Self { api, tenant, clock, metrics, allowance: None, limit: RateLimit::default() }
     }
 
     pub(super) const fn tenant(&self) -> &TenantId {
@@ -96,13 +84,12 @@ impl RateLimitedClient {
 
     /// Sends a `GET`, which is conditional if there is an entity tag.
     pub(super) async fn get(&mut self, path: &str, known: Option<&HeaderValue>) -> Result<Found, PollError> {
-        let asked = Instant::now();
-        if let Some(until) = self.exhausted_until.filter(|until| *until > asked) {
-            return Err(PollError::Limited(until - asked));
+        if let Some(wait) = self.limit.wait() {
+            return Err(PollError::Limited(wait));
         }
         let answer = match self.api.get(path, known).await {
             Ok(answer) => answer,
-            Err(error @ (Unanswered::TooLong | Unanswered::Path(_))) => {
+            Err(error @ (Unanswered::TooLong(_) | Unanswered::Path(_))) => {
                 self.metrics.count(Outcome::Failed);
                 return Err(PollError::Failed(error.to_string()));
             }
@@ -111,14 +98,12 @@ impl RateLimitedClient {
                 return Err(PollError::Unanswered(error.to_string()));
             }
         };
-        let now = (self.clock)();
-        let class = ResponseClass::of(answer.status, &answer.headers, &answer.body, now);
+        let class = self.limit.observe(&answer, (self.clock)());
         self.metrics.count(outcome(class));
         if let Some(allowance) = Allowance::of(&answer.headers) {
             self.allowance = Some(allowance);
             self.metrics.has_left(&self.tenant, allowance.remaining);
         }
-        self.exhausted_until = limited(&answer.headers, now).map(|wait| Instant::now() + wait);
         match class {
             ResponseClass::Content => Ok(Found::Content(answer)),
             ResponseClass::Unchanged => Ok(Found::Unchanged),
@@ -130,38 +115,15 @@ impl RateLimitedClient {
             ResponseClass::Absent => Err(PollError::Absent),
             ResponseClass::Rejected => Err(PollError::Rejected(explained(&answer))),
             ResponseClass::Refused => Err(PollError::Refused),
-            ResponseClass::Limited(limit) => Err(PollError::Limited(self.pause(limit))),
+            ResponseClass::Limited(limit) => Err(PollError::Limited(limit.wait())),
             ResponseClass::Failed => Err(PollError::Failed(format!("the answer has status {}", answer.status))),
         }
     }
 }
 
-impl RateLimitedClient {
-    /// How long no request goes out after one that was over a limit. GitHub may ban integrations that go on too fast, so each pause is twice
-    /// as long as the one before, until an hour has passed without another one.
-    fn pause(&mut self, limit: Limit) -> Duration {
-        let now = Instant::now();
-        let pause = match limit {
-            Limit::Primary(wait) => return wait,
-            Limit::Secondary(wait) => match self.paused {
-                Some((pause, until)) if now < until + CALM => wait.max(pause.saturating_mul(2).min(PAUSE_MAX)),
-                _ => wait,
-            },
-        };
-        self.paused = Some((pause, now + pause));
-        self.exhausted_until = Some(now + pause);
-        pause
-    }
-}
-
 /// Why GitHub rejects a request, in its own words.
 fn explained(answer: &Answer) -> String {
-    #[derive(Deserialize)]
-    struct Said {
-        message: String,
-    }
-    let said = serde_json::from_slice::<Said>(&answer.body).map(|said| said.message).unwrap_or_default();
-    let said: String = said.chars().take(MESSAGE_CHARS_MAX).collect();
+    let said = error_message(answer);
     let hint = match answer.status {
         StatusCode::GONE => format!(
             ": the repository is deleted, or GitHub has ended version {API_VERSION} of its API, which a newer \

@@ -15,11 +15,11 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::api::Answer;
 use super::link_header;
 use super::rate_limited_client::{Found, PollError, RateLimitedClient};
 use super::records::{NotTaken, Records};
 use super::repository::Repository;
+use crate::remote_server::Answer;
 
 /// The list of changes.
 const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";

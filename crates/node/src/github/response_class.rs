@@ -18,9 +18,9 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
 /// The pause if a response names none.
 const DEFAULT_PAUSE: Duration = Duration::from_secs(60);
 
-/// The meaning of a response for the poller.
+/// The meaning of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ResponseClass {
+pub(crate) enum ResponseClass {
     /// Here it is.
     Content,
     /// It is as it was.
@@ -41,18 +41,25 @@ pub(super) enum ResponseClass {
 
 /// Which limit a request was over, and how long GitHub wants none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Limit {
+pub(crate) enum Limit {
     /// The token has no requests left.
     Primary(Duration),
     /// Requests came too fast.
     Secondary(Duration),
 }
 
+impl Limit {
+    pub(crate) const fn wait(self) -> Duration {
+        let (Self::Primary(wait) | Self::Secondary(wait)) = self;
+        wait
+    }
+}
+
 impl ResponseClass {
     /// Reads an answer that has come at `now`.
     pub(super) fn of(status: StatusCode, headers: &HeaderMap, body: &[u8], now: UnixNanos) -> Self {
         match status.as_u16() {
-            200 => Self::Content,
+            200 | 202 | 204 => Self::Content,
             304 => Self::Unchanged,
             301 | 302 | 307 | 308 => Self::Moved,
             401 => Self::Refused,

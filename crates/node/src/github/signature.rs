@@ -1,4 +1,4 @@
-//! Verifies the HMAC signature of a webhook.
+//! Makes and verifies the HMAC signature of a webhook.
 
 use ring::hmac;
 
@@ -29,8 +29,7 @@ fn key(secret: &Secret) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, secret.reveal().as_bytes())
 }
 
-/// The header that GitHub would send.
-#[cfg(test)]
+/// The value of `X-Hub-Signature-256` for a body.
 pub(crate) fn sign(secret: &Secret, body: &[u8]) -> String {
     let tag = hmac::sign(&key(secret), body);
     tag.as_ref().iter().fold("sha256=".to_owned(), |text, byte| format!("{text}{byte:02x}"))
