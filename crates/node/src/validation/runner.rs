@@ -20,6 +20,11 @@ pub trait Runner: fmt::Debug + Send + Sync {
     /// The time between two questions about a build.
     fn poll_interval(&self) -> Duration;
 
+    /// How long a new run may be invisible. After that, a mark without a run has not started, and a missing run was deleted.
+    fn listing_delay(&self) -> Duration {
+        24 * self.poll_interval()
+    }
+
     /// Starts a build. `None` if the answer does not name the run.
     async fn start(&self, build: &Build) -> Result<Option<Run>, RunnerError>;
 
@@ -46,6 +51,8 @@ pub enum RunStatus {
     Running,
     /// It is over, and its result is not known yet.
     Finishing,
+    /// The CI system does not know it: it is too new, or was deleted.
+    Missing,
     /// It is over, or was deleted. The text has the cause.
     Ended(AttemptOutcome, Label),
 }

@@ -6,7 +6,9 @@
 
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, AttemptOutcome, Label, Request, Run};
+use plimsoll_domain::ledger::validation::{
+    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request, Run,
+};
 use plimsoll_domain::planted::{self, Bug};
 use tokio::time::{Instant, sleep};
 
@@ -15,8 +17,8 @@ use crate::validation::logs;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
-/// How often a mark is looked up in vain before its build counts as not started. A CI system lists a new run after some seconds.
-const LOOKUPS_MAX: usize = 24;
+/// How often in a row a call is tried at least. One error at the deadline must not cost a verdict.
+const TRIES_MIN: usize = 3;
 
 /// Starts the next attempt of a request, or continues its open one.
 pub(super) async fn run(queue: &QueueHandle, runner: &dyn Runner, mut request: Request) -> Result<(), QueueError> {
@@ -32,19 +34,12 @@ pub(super) async fn run(queue: &QueueHandle, runner: &dyn Runner, mut request: R
     let found = match &open.run {
         Some(run) => Ok(run.clone()),
         None if open.mark == mark => remote.start().await,
-        None => remote.find().await,
+        None => remote.find("the leader has changed").await,
     };
-    let end = match found {
-        Ok(run) => {
-            let end = remote.follow(&run).await?;
-            AttemptEnd { log: logs::store(queue, remote.build.id(), &remote.log(&run, &end).await).await, ..end }
-        }
-        Err(end) => end,
-    };
-    if end.outcome.colour().is_none() {
-        tracing::warn!(queue = %queue.settings.name, request = %request.number, cause = %end.detail, "an attempt has no result");
+    match found {
+        Ok(run) => remote.follow(&run, open).await,
+        Err(end) => remote.finish(end).await,
     }
-    queue.submit_until_decided(Action::Finish { attempt: remote.build.id(), end }).await
 }
 
 /// The pause before the next attempt: 0, 1, 3 and 7 poll intervals after as many attempts without a result.
@@ -60,90 +55,143 @@ struct RemoteBuild<'a> {
     build: Build,
 }
 
+/// The reason why a run is no longer polled.
+enum Polled {
+    Ended(AttemptEnd),
+    /// It is past its deadline, and may still run.
+    Overdue(AttemptEnd),
+}
+
 impl RemoteBuild<'_> {
     async fn start(&self) -> Result<Run, AttemptEnd> {
-        let since = Instant::now();
-        loop {
+        let start = || async {
             match self.runner.start(&self.build).await {
-                Ok(Some(run)) => return Ok(run),
-                Err(RunnerError::OutcomeUnknown(_)) if planted::has(Bug::BuildStartedTwice) => {}
-                Ok(None) | Err(RunnerError::OutcomeUnknown(_)) => return self.find().await,
-                Err(RunnerError::Refused(cause)) => {
-                    return Err(AttemptEnd::new(AttemptOutcome::NotStarted, cause.as_str()));
-                }
-                Err(error) => self.wait_after(&error, since, AttemptOutcome::NotStarted).await?,
+                Err(error @ (RunnerError::RateLimited(_) | RunnerError::Unreachable(_))) => Err(error),
+                Err(error @ RunnerError::OutcomeUnknown(_)) if planted::has(Bug::BuildStartedTwice) => Err(error),
+                not_to_repeat => Ok(not_to_repeat),
             }
+        };
+        match self.retry(self.deadline_from_now(), start).await.flatten() {
+            Ok(Some(run)) => Ok(run),
+            Ok(None) => self.find("the build was accepted").await,
+            Err(RunnerError::OutcomeUnknown(cause)) => self.find(cause.as_str()).await,
+            Err(error) => Err(AttemptEnd::new(AttemptOutcome::NotStarted, &error.to_string())),
         }
     }
 
-    async fn find(&self) -> Result<Run, AttemptEnd> {
-        let (since, mut lookups) = (Instant::now(), 0);
-        while lookups < LOOKUPS_MAX {
-            match self.runner.find(&self.build).await {
+    /// Looks the mark up. `cause` says why the run is not known.
+    async fn find(&self, cause: &str) -> Result<Run, AttemptEnd> {
+        // The time of an outage does not count: a CI system that recovers lists its runs late.
+        let (deadline, mut waited) = (self.deadline_from_now(), Duration::ZERO);
+        loop {
+            match self.retry(deadline, || self.runner.find(&self.build)).await {
                 Ok(Some(run)) => return Ok(run),
+                Ok(None) if waited < self.runner.listing_delay() => {}
                 Ok(None) => {
-                    lookups += 1;
-                    sleep(self.runner.poll_interval()).await;
+                    let detail = format!("{cause}, and no run has the mark of the attempt in its name");
+                    return Err(AttemptEnd::new(AttemptOutcome::NotStarted, &detail));
                 }
-                Err(error) => self.wait_after(&error, since, AttemptOutcome::Lost).await?,
+                Err(error) => return Err(AttemptEnd::new(AttemptOutcome::Lost, &error.to_string())),
+            }
+            sleep(self.runner.poll_interval()).await;
+            waited += self.runner.poll_interval();
+        }
+    }
+
+    async fn follow(&self, run: &Run, attempt: &Attempt) -> Result<(), QueueError> {
+        match self.poll(run, attempt).await? {
+            Polled::Ended(end) => self.finish(self.with_log(run, end).await).await,
+            Polled::Overdue(end) => {
+                // In the other order, the next leader could take the cancellation for a user's, and a timeout would not be red.
+                self.finish(self.with_log(run, end).await).await?;
+                if let Err(error) = self.retry(Instant::now(), || self.runner.cancel(run)).await {
+                    tracing::warn!(queue = %self.build.queue, run = %run.id, %error, "cannot cancel a run that is past its deadline");
+                }
+                Ok(())
             }
         }
-        Err(AttemptEnd::new(AttemptOutcome::NotStarted, "no run has the mark of the attempt in its name"))
     }
 
     /// Polls a run until it ends. It has one deadline to start, and one to run.
-    async fn follow(&self, run: &Run) -> Result<AttemptEnd, QueueError> {
+    async fn poll(&self, run: &Run, attempt: &Attempt) -> Result<Polled, QueueError> {
         let progress = |has_started| Action::Progress { attempt: self.build.id(), run: Some(run.clone()), has_started };
         self.queue.submit_until_decided(progress(false)).await?;
-        let (mut since, mut has_started, deadline) = (Instant::now(), false, self.queue.settings.deadline);
-        let overdue =
-            |outcome, state: &str| AttemptEnd::new(outcome, &format!("{state} after {} s", deadline.as_secs()));
-        let end = loop {
+        let (mut deadline, mut has_started) = (self.deadline_from_now(), attempt.started_at.is_some());
+        let listed_by = Instant::now() + self.runner.listing_delay();
+        let (outcome, state) = loop {
             // Taken before the question: a slow answer does not prove that the build ran past its deadline.
-            let is_in_time = since.elapsed() < deadline;
-            match self.runner.status(&self.build, run).await {
-                Ok(RunStatus::Ended(outcome, detail)) => return Ok(AttemptEnd { outcome, detail, log: None }),
+            let asked_at = Instant::now();
+            match self.retry(deadline, || self.runner.status(&self.build, run)).await {
+                Ok(RunStatus::Ended(outcome, detail)) => {
+                    return Ok(Polled::Ended(AttemptEnd { outcome, detail, log: None }));
+                }
+                Ok(RunStatus::Missing) if asked_at < listed_by => {}
+                Ok(RunStatus::Missing) => {
+                    return Ok(Polled::Ended(AttemptEnd::new(AttemptOutcome::Lost, "the run was deleted")));
+                }
                 Ok(RunStatus::Running) if !has_started => {
-                    (since, has_started) = (Instant::now(), true);
+                    (deadline, has_started) = (self.deadline_from_now(), true);
                     self.queue.submit_until_decided(progress(true)).await?;
                 }
-                Ok(_) if is_in_time => {}
-                Ok(RunStatus::Running) => break overdue(AttemptOutcome::TimedOut, "still running"),
-                Ok(RunStatus::Queued) => break overdue(AttemptOutcome::NotStarted, "still queued"),
-                Ok(RunStatus::Finishing) => break overdue(AttemptOutcome::Lost, "no result"),
-                Err(error) => match self.wait_after(&error, since, AttemptOutcome::Lost).await {
-                    Ok(()) => continue,
-                    Err(end) => break end,
-                },
+                Ok(_) if asked_at < deadline => {}
+                Ok(RunStatus::Running) => break (AttemptOutcome::TimedOut, "still running"),
+                // A lack of machines says nothing about the commit.
+                Ok(RunStatus::Queued) if has_started => break (AttemptOutcome::Lost, "a later job is still queued"),
+                Ok(RunStatus::Queued) => break (AttemptOutcome::NotStarted, "still queued"),
+                Ok(RunStatus::Finishing) => break (AttemptOutcome::Lost, "no result"),
+                Err(error) => return Ok(Polled::Overdue(AttemptEnd::new(AttemptOutcome::Lost, &error.to_string()))),
             }
             sleep(self.runner.poll_interval()).await;
         };
-        if let Err(error) = self.runner.cancel(run).await {
-            tracing::warn!(queue = %self.build.queue, run = %run.id, %error, "cannot cancel a run that is past its deadline");
-        }
-        Ok(end)
+        let detail = format!("{state} after {} s", self.queue.settings.deadline.as_secs());
+        Ok(Polled::Overdue(AttemptEnd::new(outcome, &detail)))
     }
 
-    async fn log(&self, run: &Run, end: &AttemptEnd) -> String {
-        if end.outcome.colour().is_none() {
-            return String::new();
-        }
-        self.runner.log(&self.build, run).await.unwrap_or_else(|error| {
-            tracing::warn!(queue = %self.build.queue, run = %run.id, %error, "cannot fetch the log of a run");
-            String::new()
-        })
-    }
-
-    /// Waits before a failed call is repeated. After the deadline the attempt ends with `outcome`, but never because of a rate limit.
-    async fn wait_after(&self, error: &RunnerError, since: Instant, outcome: AttemptOutcome) -> Result<(), AttemptEnd> {
-        tracing::warn!(queue = %self.build.queue, runner = self.runner.name(), %error, "a call to the CI system has failed");
-        match error {
-            RunnerError::RateLimited(wait) => sleep(self.runner.poll_interval().max(*wait)).await,
-            _ if since.elapsed() >= self.queue.settings.deadline => {
-                return Err(AttemptEnd::new(outcome, &error.to_string()));
+    /// Adds the log of a build that ran. There is one try, because the verdict waits for it.
+    async fn with_log(&self, run: &Run, mut end: AttemptEnd) -> AttemptEnd {
+        if end.outcome.colour().is_some() {
+            match self.runner.log(&self.build, run).await {
+                Ok(log) => end.log = logs::store(self.queue, self.build.id(), &log).await,
+                Err(error) => {
+                    tracing::warn!(queue = %self.build.queue, run = %run.id, %error, "cannot fetch the log of a run");
+                }
             }
-            _ => sleep(3 * self.runner.poll_interval()).await,
         }
-        Ok(())
+        end
+    }
+
+    async fn finish(&self, end: AttemptEnd) -> Result<(), QueueError> {
+        if end.outcome.colour().is_none() {
+            tracing::warn!(queue = %self.build.queue, request = %self.build.request, cause = %end.detail, "an attempt has no result");
+        }
+        self.queue.submit_until_decided(Action::Finish { attempt: self.build.id(), end }).await
+    }
+
+    /// Repeats a call that fails, until the deadline. A rate limit is waited out, however long it lasts.
+    async fn retry<Value, Call>(&self, deadline: Instant, call: impl Fn() -> Call) -> Result<Value, RunnerError>
+    where
+        Call: Future<Output = Result<Value, RunnerError>>,
+    {
+        let mut failures = 0;
+        loop {
+            let error = match call().await {
+                Ok(value) => return Ok(value),
+                Err(error) => error,
+            };
+            tracing::warn!(queue = %self.build.queue, runner = self.runner.name(), %error, "a call to the CI system has failed");
+            if let RunnerError::RateLimited(wait) = error {
+                sleep(self.runner.poll_interval().max(wait)).await;
+                continue;
+            }
+            failures += 1;
+            if failures >= TRIES_MIN && Instant::now() >= deadline {
+                return Err(error);
+            }
+            sleep(3 * self.runner.poll_interval()).await;
+        }
+    }
+
+    fn deadline_from_now(&self) -> Instant {
+        Instant::now() + self.queue.settings.deadline
     }
 }

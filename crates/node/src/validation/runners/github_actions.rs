@@ -1,0 +1,197 @@
+//! Builds with GitHub Actions: dispatches a workflow, and polls its run.
+//!
+//! A dispatch has no idempotency key, and the API does not show the inputs of a run. So the workflow puts the attempt's mark into its
+//! `run-name`, by which a run is found if no answer has named it.
+//!
+//! `client` sends requests and explains errors. `resources` has GitHub's JSON and its meaning.
+
+mod client;
+mod resources;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use http::{HeaderValue, StatusCode, header};
+use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
+use plimsoll_cluster::net::Connector;
+use plimsoll_dial::https::Https;
+use plimsoll_domain::ledger::validation::{CommitId, Run, SLOTS_MAX};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::options::WallClock;
+use serde_json::json;
+
+use self::client::{Call, Client, parse, successful};
+use self::resources::{Dispatched, JobPage, RunPage, WorkflowRun};
+use crate::github::ApiAddress;
+use crate::github::api::error_message;
+use crate::remote_server::Dialer;
+use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
+
+/// GitHub usually lists a new run within seconds.
+const LISTING_DELAY: Duration = Duration::from_secs(120);
+
+/// A lookup includes runs from this long before the attempt, in case the node's clock is ahead of GitHub's.
+const CLOCK_SKEW_MAX_NANOS: u64 = 3_600 * 1_000_000_000;
+
+/// GitHub returns at most 1,000 runs for a filter, 100 to a page.
+const PAGES_MAX: usize = 10;
+
+/// Asks for the id of the run in the answer to a dispatch. Older Enterprise Servers refuse a dispatch that has it.
+const RUN_DETAILS: &str = "return_run_details";
+
+/// The settings of `runner = { github_actions = … }`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ActionsOptions {
+    /// The repository of the workflow, as `owner/name`. It must be fit for the path of a URL.
+    pub(crate) repository: String,
+    /// The file name or id of the workflow. It must be fit for the path of a URL.
+    pub(crate) workflow: String,
+    pub(crate) api: ApiAddress,
+    /// The file is read for each request, so the token can be rotated.
+    pub(crate) token_file: PathBuf,
+    /// The branch or tag whose version of the workflow runs.
+    pub(crate) reference: String,
+    /// The time between two questions about a run. It must not be zero.
+    pub(crate) poll: Duration,
+}
+
+/// The runner of one queue.
+pub(crate) struct GithubActions {
+    options: ActionsOptions,
+    client: Client,
+    clock: WallClock,
+    /// The entity tags and states of the newest runs. An answer of 304 does not count against the primary rate limit.
+    polled: Mutex<BTreeMap<u64, (HeaderValue, RunStatus)>>,
+}
+
+impl GithubActions {
+    /// `https` is needed if the API is over TLS.
+    pub(crate) fn new(
+        options: ActionsOptions,
+        connector: Arc<dyn Connector>,
+        https: Option<Https>,
+        clock: WallClock,
+    ) -> Self {
+        let dialer = Dialer { connector, https };
+        let client = Client::new(options.api.clone(), options.token_file.clone(), dialer, Arc::clone(&clock));
+        Self { options, client, clock, polled: Mutex::default() }
+    }
+
+    fn path(&self, rest: &str) -> String {
+        format!("{}/repos/{}/actions/{rest}", self.options.api.path(), self.options.repository)
+    }
+
+    fn workflow_path(&self, rest: &str) -> String {
+        self.path(&format!("workflows/{}{rest}", self.options.workflow))
+    }
+
+    fn polled(&self) -> MutexGuard<'_, BTreeMap<u64, (HeaderValue, RunStatus)>> {
+        self.polled.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn remember(&self, run: u64, tag: HeaderValue, status: RunStatus) {
+        let mut polled = self.polled();
+        polled.insert(run, (tag, status));
+        if polled.len() > 2 * SLOTS_MAX as usize {
+            polled.pop_first();
+        }
+    }
+}
+
+#[async_trait]
+impl Runner for GithubActions {
+    fn name(&self) -> &'static str {
+        "github_actions"
+    }
+
+    fn poll_interval(&self) -> Duration {
+        self.options.poll
+    }
+
+    fn listing_delay(&self) -> Duration {
+        LISTING_DELAY
+    }
+
+    async fn start(&self, build: &Build) -> Result<Option<Run>, RunnerError> {
+        let inputs = json!({
+            "stovepipe_head_uri": build.head.as_str(),
+            "stovepipe_base_uri": build.base.as_ref().map_or("", CommitId::as_str),
+            "stovepipe_queue": build.queue.as_str(),
+            "stovepipe_metadata": json!(build.metadata).to_string(),
+        });
+        let (path, reference) = (self.workflow_path("/dispatches"), &self.options.reference);
+        let body = json!({"ref": reference, "inputs": inputs, RUN_DETAILS: true});
+        let mut answer = self.client.send(&path, Call::Post(&body)).await?;
+        if answer.status.is_client_error() && error_message(&answer).contains(RUN_DETAILS) {
+            answer = self.client.send(&path, Call::Post(&json!({"ref": reference, "inputs": inputs}))).await?;
+        }
+        successful(&answer)?;
+        Ok(parse(&answer).ok().map(Dispatched::into_run))
+    }
+
+    async fn find(&self, build: &Build) -> Result<Option<Run>, RunnerError> {
+        let taken_at = build.taken_at.min((self.clock)());
+        let since = UnixNanos::new(taken_at.get().saturating_sub(CLOCK_SKEW_MAX_NANOS)).to_text();
+        let since = &since[.."2026-04-22T18:04:11".len()];
+        let mut next =
+            Some(self.workflow_path(&format!("/runs?event=workflow_dispatch&created=%3E%3D{since}Z&per_page=100")));
+        for _ in 0..PAGES_MAX {
+            let Some(page) = self.client.next_page::<RunPage>(&mut next).await? else { break };
+            if let Some(run) = page.with_mark(build.mark) {
+                return Ok(Some(run));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn status(&self, _: &Build, run: &Run) -> Result<RunStatus, RunnerError> {
+        // The queue may have had another runner when the attempt was taken.
+        let Ok(id) = run.id.as_str().parse() else { return Ok(RunStatus::Missing) };
+        let (tag, known) = self.polled().get(&id).cloned().unzip();
+        let answer = self.client.send(&self.path(&format!("runs/{id}")), Call::Get(tag.as_ref())).await?;
+        match (answer.status, known) {
+            (StatusCode::NOT_MODIFIED, Some(known)) => Ok(known),
+            (StatusCode::NOT_FOUND, _) => {
+                // GitHub also answers 404 to a token that has lost its access to the repository.
+                successful(&self.client.send(&self.path("workflows?per_page=1"), Call::Get(None)).await?)?;
+                Ok(RunStatus::Missing)
+            }
+            _ => {
+                let status = parse::<WorkflowRun>(&answer)?.status();
+                if let Some(tag) = answer.headers.get(header::ETAG) {
+                    self.remember(id, tag.clone(), status.clone());
+                }
+                Ok(status)
+            }
+        }
+    }
+
+    async fn cancel(&self, run: &Run) -> Result<(), RunnerError> {
+        let answer = self.client.send(&self.path(&format!("runs/{}/cancel", run.id)), Call::Post(&json!({}))).await?;
+        // 409: the run has ended already.
+        if answer.status == StatusCode::CONFLICT { Ok(()) } else { successful(&answer) }
+    }
+
+    /// The log of one job. That of the whole run is a ZIP archive, whose end is of no use.
+    async fn log(&self, _: &Build, run: &Run) -> Result<String, RunnerError> {
+        let (mut next, mut jobs) = (Some(self.path(&format!("runs/{}/jobs?per_page=100", run.id))), Vec::new());
+        for _ in 0..PAGES_MAX {
+            let Some(page) = self.client.next_page::<JobPage>(&mut next).await? else { break };
+            jobs.extend(page.jobs);
+        }
+        let Some(job) = resources::decisive_job(&jobs) else { return Ok(String::new()) };
+        let tail = self.client.download_tail(&self.path(&format!("jobs/{job}/logs")), OUTPUT_BYTES_MAX).await?;
+        // The log begins with a byte order mark, and its tail may begin within a character.
+        Ok(String::from_utf8_lossy(&tail).trim_start_matches(['\u{feff}', char::REPLACEMENT_CHARACTER]).to_owned())
+    }
+}
+
+impl fmt::Debug for GithubActions {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("GithubActions").field("options", &self.options).finish_non_exhaustive()
+    }
+}
