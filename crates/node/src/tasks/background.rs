@@ -123,7 +123,7 @@ pub(crate) fn start_validation(
     let Some(ledger) = ledger.filter(|_| !setups.is_empty()) else { return Queues::default() };
     let queues = Queues::new(setups, ledger, blobs, stopping);
     background.spawn(queues.clone().follow(ledger.clone()));
-    background.spawn(leader::run(queues.clone(), ledger.clone()));
+    background.spawn(leader::run(queues.clone(), ledger.clone(), Vec::new()));
     queues
 }
 
