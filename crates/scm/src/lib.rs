@@ -1,5 +1,22 @@
 //! Internal crate, without a stable API: source control, as validation needs it.
+//!
+//! Nodes read history and move refs through [`Repository`], which [`Git`] and [`FakeRepository`] implement. Workers build in a
+//! [`Checkout`]. Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
 
+mod checkout;
+mod command;
+mod fake;
+mod files;
+mod git;
+mod history;
+mod local;
+mod location;
+mod process;
+mod remote;
 mod repository;
+mod token;
 
+pub use checkout::Checkout;
+pub use fake::FakeRepository;
+pub use git::Git;
 pub use repository::{Repository, ScmError};

@@ -47,3 +47,9 @@ pub enum ScmError {
         message: String,
     },
 }
+
+impl ScmError {
+    pub(crate) fn failed(message: impl Into<String>) -> Self {
+        Self::Failed { message: message.into() }
+    }
+}

@@ -1,0 +1,195 @@
+//! One call of git: it never prompts, ignores the repository that this process was started in, and fails with one readable line.
+
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::path::Path;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use tokio::process::Command;
+
+use crate::process::{self, RUN_TIME_MAX};
+use crate::repository::ScmError;
+use crate::token::Token;
+
+/// Variables that point to another repository, as in a hook, or that write the token into a trace.
+const REMOVED_VARIABLES: [&str; 16] = [
+    "GIT_ALTERNATE_OBJECT_DIRECTORIES",
+    "GIT_COMMON_DIR",
+    "GIT_CONFIG",
+    "GIT_CONFIG_PARAMETERS",
+    "GIT_DEFAULT_HASH",
+    "GIT_GRAFT_FILE",
+    "GIT_IMPLICIT_WORK_TREE",
+    "GIT_INDEX_FILE",
+    "GIT_NAMESPACE",
+    "GIT_OBJECT_DIRECTORY",
+    "GIT_PREFIX",
+    "GIT_QUARANTINE_PATH",
+    "GIT_SHALLOW_FILE",
+    "GIT_TEMPLATE_DIR",
+    "GIT_TRACE_REDACT",
+    "GIT_WORK_TREE",
+];
+
+const VARIABLES: [(&str, &str); 9] = [
+    // Git does not search for a repository around the current directory.
+    ("GIT_DIR", "/dev/null"),
+    ("GIT_DEFAULT_REF_FORMAT", "files"),
+    ("GIT_NO_LAZY_FETCH", "1"),
+    ("LC_ALL", "C"),
+    ("GIT_TERMINAL_PROMPT", "0"),
+    ("GIT_ASKPASS", ""),
+    ("GCM_INTERACTIVE", "never"),
+    // Unlike the option BatchMode, these two do not replace the user's own ssh command.
+    ("SSH_ASKPASS", "false"),
+    ("SSH_ASKPASS_REQUIRE", "force"),
+];
+
+/// Settings that override those of the user: no hooks, no background processes, and a protocol that lists only the wanted refs.
+const SETTINGS: [&str; 6] = [
+    "core.hooksPath=/dev/null",
+    "core.fsmonitor=false",
+    "gc.auto=0",
+    "maintenance.auto=false",
+    "color.remote=never",
+    "protocol.version=2",
+];
+
+/// The beginnings of lines that do not help to explain a failure.
+const NOISE: [&str; 7] = [
+    "hint:",
+    "warning:",
+    "From ",
+    "Total ",
+    "remote: Total ",
+    "Please make sure you have",
+    "and the repository exists",
+];
+
+/// About as much as the ledger keeps of an error.
+const ERROR_LINES_MAX: usize = 8;
+
+/// A builder for a call of git.
+pub(crate) struct GitCommand {
+    /// The program with the options that precede the subcommand.
+    command: Command,
+    subcommand: &'static str,
+    arguments: Vec<OsString>,
+    input: String,
+    silence_max: Duration,
+    token: Option<Token>,
+}
+
+/// The result of a call that has run to its end.
+pub(crate) struct GitOutput {
+    pub(crate) stdout: String,
+    pub(crate) error: Option<ScmError>,
+}
+
+impl GitCommand {
+    pub(crate) fn new(subcommand: &'static str) -> Self {
+        let mut command = Command::new("git");
+        for name in REMOVED_VARIABLES {
+            command.env_remove(name);
+        }
+        command.envs(VARIABLES).args(SETTINGS.into_iter().flat_map(|setting| ["-c", setting]));
+        Self {
+            command,
+            subcommand,
+            arguments: Vec::new(),
+            input: String::new(),
+            silence_max: RUN_TIME_MAX,
+            token: None,
+        }
+    }
+
+    pub(crate) fn args(mut self, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
+        self.arguments.extend(arguments.into_iter().map(|argument| argument.as_ref().to_owned()));
+        self
+    }
+
+    /// Adds a `key=value` to the configuration.
+    pub(crate) fn setting(mut self, setting: &str) -> Self {
+        self.command.args(["-c", setting]);
+        self
+    }
+
+    pub(crate) fn git_dir(mut self, path: &Path) -> Self {
+        self.command.env("GIT_DIR", path);
+        self
+    }
+
+    pub(crate) fn work_tree(mut self, path: &Path) -> Self {
+        self.command.env("GIT_WORK_TREE", path).current_dir(path);
+        self
+    }
+
+    /// Adds lines to the standard input.
+    pub(crate) fn input(mut self, lines: impl IntoIterator<Item = impl ToString>) -> Self {
+        self.input.extend(lines.into_iter().map(|line| line.to_string() + "\n"));
+        self
+    }
+
+    /// Gives up if git reports no progress for so long.
+    pub(crate) fn silence_max(self, silence_max: Duration) -> Self {
+        Self { silence_max, ..self }
+    }
+
+    /// Sends a token to `url` only. Git would send the header to the target of a redirect too, so it follows none.
+    pub(crate) fn token(mut self, url: &str, token: Token) -> Self {
+        for (key, variable, value) in [
+            // An empty value drops the user's credential helpers, which would hide that the token is refused.
+            (format!("credential.{url}.helper"), "PLIMSOLL_GIT_HELPER", ""),
+            (format!("http.{url}.followRedirects"), "PLIMSOLL_GIT_REDIRECTS", "false"),
+            (format!("http.{url}.extraHeader"), "PLIMSOLL_GIT_HEADER", &token.header()),
+        ] {
+            self.command.arg(format!("--config-env={key}={variable}")).env(variable, value);
+        }
+        Self { token: Some(token), ..self }
+    }
+
+    /// Returns the standard output if git succeeds.
+    pub(crate) async fn run(self) -> Result<String, ScmError> {
+        let output = self.output().await?;
+        output.error.map_or(Ok(output.stdout), Err)
+    }
+
+    /// Fails only if git cannot start or does not end.
+    pub(crate) async fn output(mut self) -> Result<GitOutput, ScmError> {
+        self.command.arg(self.subcommand).args(&self.arguments);
+        let output = Box::pin(process::run(&mut self.command, self.input.as_bytes(), self.silence_max)).await;
+        let output = output.map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => ScmError::failed("git is not installed, or not in the PATH"),
+            _ => self.error(&error.to_string()),
+        })?;
+        let error = || self.error(&self.cause(&String::from_utf8_lossy(&output.stderr), output.status));
+        let error = (!output.status.success()).then(error);
+        Ok(GitOutput { stdout: String::from_utf8_lossy(&output.stdout).into_owned(), error })
+    }
+
+    fn error(&self, cause: &str) -> ScmError {
+        let message = format!("git {}: {cause}", self.subcommand);
+        ScmError::failed(match &self.token {
+            Some(token) => token.redact(&message),
+            None => message,
+        })
+    }
+
+    fn cause(&self, stderr: &str, status: ExitStatus) -> String {
+        // Git complains about the prompt when the server answers 401.
+        if stderr.contains("terminal prompts disabled") && self.subcommand != "submodule" {
+            let cause = if self.token.is_some() { "the server refuses the token" } else { "the server needs a token" };
+            return format!("authentication failed: {cause}");
+        }
+        let lines: Vec<&str> = stderr
+            .lines()
+            .filter_map(|line| line.rsplit('\r').next())
+            .map(|line| line.trim().trim_start_matches("fatal: ").trim_start_matches("error: "))
+            .filter(|line| !matches!(*line, "" | "remote:") && !line.ends_with(", done."))
+            .filter(|line| !NOISE.iter().any(|noise| line.starts_with(noise)))
+            .take(ERROR_LINES_MAX)
+            .collect();
+        if lines.is_empty() { status.to_string() } else { lines.join("; ").replace(char::is_control, " ") }
+    }
+}

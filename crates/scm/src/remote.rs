@@ -1,0 +1,137 @@
+//! The calls that reach the server: list, fetch and push.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{self, PathBuf};
+use std::time::Duration;
+
+use plimsoll_domain::ledger::validation::CommitId;
+use tokio::sync::Semaphore;
+
+use crate::command::{GitCommand, GitOutput};
+use crate::local::LocalRepository;
+use crate::location::{Transport, without_credentials};
+use crate::repository::ScmError;
+use crate::token::Token;
+
+/// The remote has a URL only during the calls of this module, so no other call can fetch a missing object lazily.
+const NAME: &str = "plimsoll";
+
+/// By default, sshd drops connections when ten are logging in.
+const CONNECTIONS_MAX: usize = 8;
+
+/// A healthy server lists its refs within seconds.
+const LIST_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// A transfer reports progress every second, but hooks and busy servers pause.
+const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(120);
+
+/// The server's side for a path. It also reads the repository of another user, because upload-pack runs none of its hooks. A push does
+/// run them, so git's check of the owner stays in force there.
+const UPLOAD_PACK: &str = "git -c uploadpack.allowFilter=true -c 'safe.directory=*' upload-pack";
+
+/// A repository at a URL or path, and the credentials for it.
+#[derive(Debug)]
+pub(crate) struct Remote {
+    location: String,
+    /// An invalid location fails each call.
+    transport: Result<Transport, ScmError>,
+    token_file: Option<PathBuf>,
+    connections: Semaphore,
+}
+
+impl Remote {
+    pub(crate) fn new(location: &str, token_file: Option<PathBuf>) -> Self {
+        let transport = Transport::of(location);
+        let location = match (&transport, path::absolute(location)) {
+            (Ok(Transport::Path), Ok(path)) => path.display().to_string(),
+            _ => without_credentials(location),
+        };
+        Self { location, transport, token_file, connections: Semaphore::new(CONNECTIONS_MAX) }
+    }
+
+    pub(crate) fn location(&self) -> &str {
+        &self.location
+    }
+
+    pub(crate) fn check_location(&self) -> Result<Transport, ScmError> {
+        self.transport.clone()
+    }
+
+    pub(crate) fn is_on_this_machine(&self) -> bool {
+        matches!(self.transport, Ok(Transport::Path | Transport::FileUrl))
+    }
+
+    pub(crate) async fn refs(&self, names: &[&str]) -> Result<BTreeMap<String, CommitId>, ScmError> {
+        // Only these two options reach the server. Git would match patterns after the transfer, each with each ref.
+        let option = |name: &&str| match name.split('/').nth(1) {
+            Some("heads") => Some("--heads"),
+            Some("tags") => Some("--tags"),
+            _ => None,
+        };
+        let options: Option<BTreeSet<&str>> = names.iter().map(option).collect();
+        let list = GitCommand::new("ls-remote").args(options.unwrap_or_default()).args(["--refs", NAME]);
+        let listed = self.run(list.silence_max(LIST_TIME_MAX)).await?;
+        let names: BTreeSet<&str> = names.iter().copied().collect();
+        let refs = listed.lines().filter_map(|line| line.split_once('\t')).filter(|(_, name)| names.contains(name));
+        Ok(refs.filter_map(|(id, name)| Some((name.to_owned(), CommitId::parse(id).ok()?))).collect())
+    }
+
+    pub(crate) async fn get_ref(&self, name: &str) -> Result<Option<CommitId>, ScmError> {
+        Ok(self.refs(&[name]).await?.remove(name))
+    }
+
+    /// Fetches into one new pack.
+    pub(crate) async fn fetch(&self, into: &LocalRepository, options: &[&str], refspec: &str) -> Result<(), ScmError> {
+        // A malformed commit that the server has accepted must not stop validation.
+        let fetch = into.git("fetch").setting("fetch.fsckObjects=false").setting("fetch.unpackLimit=1");
+        let fetch = fetch.args(["--progress", "--force", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
+        self.run(fetch.args(options).args([NAME, refspec]).silence_max(TRANSFER_SILENCE_MAX)).await.map(drop)
+    }
+
+    /// Compare-and-swap of a ref to a commit that the server has already.
+    pub(crate) async fn push(
+        &self,
+        source: LocalRepository,
+        name: &str,
+        from: Option<&CommitId>,
+        to: &CommitId,
+    ) -> Result<(), ScmError> {
+        let lease = format!("--force-with-lease={name}:{}", from.map_or("", CommitId::as_str));
+        // The mirror has no trees to send. By negotiation git learns that none is needed, even if the branch has just moved on.
+        let push = (source.git("push").setting("push.negotiate=true").silence_max(TRANSFER_SILENCE_MAX))
+            .args(["--porcelain", "--no-thin", "--no-follow-tags", "--no-signed", "--recurse-submodules=no"])
+            .args([&lease, NAME, &format!("{to}:{name}")]);
+        // A push only reads the mirror, and a slow hook must not hold up fetches.
+        drop(source);
+        let GitOutput { stdout, error } = self.output(push).await?;
+        let summary = stdout.lines().find_map(|line| line.splitn(3, '\t').nth(2));
+        match (error, summary) {
+            // Git does not check the lease of a ref that has the new value already.
+            (None, Some("[up to date]")) if from != Some(to) => Err(ScmError::RefMoved),
+            (None, _) => Ok(()),
+            (Some(error), None) => Err(error),
+            // Each server has its own words for a lost race.
+            (Some(_), Some(_)) if self.get_ref(name).await?.as_ref() != from => Err(ScmError::RefMoved),
+            (Some(error), Some(summary)) => Err(ScmError::failed(format!("{name} {summary}: {error}"))),
+        }
+    }
+
+    /// Runs a command that may need the server.
+    pub(crate) async fn run(&self, command: GitCommand) -> Result<String, ScmError> {
+        let output = self.output(command).await?;
+        output.error.map_or(Ok(output.stdout), Err)
+    }
+
+    async fn output(&self, mut command: GitCommand) -> Result<GitOutput, ScmError> {
+        let _permit = self.connections.acquire().await;
+        command = match (self.check_location()?, &self.token_file) {
+            (Transport::Path | Transport::FileUrl, _) => {
+                command.setting(&format!("remote.{NAME}.uploadpack={UPLOAD_PACK}"))
+            }
+            (Transport::Https, Some(file)) => command.token(&self.location, Token::read(file).await?),
+            (Transport::Unencrypted, Some(_)) => return Err(ScmError::failed("a token file needs an https URL")),
+            _ => command,
+        };
+        command.setting(&format!("remote.{NAME}.url={}", self.location)).output().await
+    }
+}

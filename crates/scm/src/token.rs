@@ -1,0 +1,49 @@
+//! The access token for an https URL.
+
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use tokio::fs::File;
+use tokio::io::AsyncReadExt as _;
+
+use crate::repository::ScmError;
+
+/// The user for a bare token. GitHub's apps need this name, and the access tokens of GitHub and GitLab accept any.
+const DEFAULT_USER: &str = "x-access-token";
+
+/// Servers refuse longer headers.
+const FILE_BYTES_MAX: u64 = 16 << 10;
+
+/// Credentials for HTTP's basic authentication.
+pub(crate) struct Token {
+    secret: String,
+    encoded: String,
+}
+
+impl Token {
+    /// Reads a file that contains `token` or `user:token`.
+    pub(crate) async fn read(path: &Path) -> Result<Self, ScmError> {
+        let (mut text, name) = (String::new(), path.display());
+        let reading = async { File::open(path).await?.take(FILE_BYTES_MAX).read_to_string(&mut text).await };
+        reading.await.map_err(|error| ScmError::failed(format!("cannot read the token file {name}: {error}")))?;
+        Self::parse(&text)
+            .ok_or_else(|| ScmError::failed(format!("the token file {name} must have one line: TOKEN or USER:TOKEN")))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let line = text.trim_start_matches('\u{feff}').trim();
+        let (user, secret) = line.split_once(':').unwrap_or((DEFAULT_USER, line));
+        let is_valid = !secret.is_empty() && !line.contains(char::is_control);
+        is_valid.then(|| Self { secret: secret.to_owned(), encoded: STANDARD.encode(format!("{user}:{secret}")) })
+    }
+
+    pub(crate) fn header(&self) -> String {
+        format!("Authorization: Basic {}", self.encoded)
+    }
+
+    /// Hides the token in a message, because a server may echo it.
+    pub(crate) fn redact(&self, message: &str) -> String {
+        message.replace(&self.encoded, "***").replace(&self.secret, "***")
+    }
+}
