@@ -195,6 +195,7 @@ fn tests(long: bool, totals: &mut TestCounts) -> Result<(), Trouble> {
         let _ = tools::programs(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
         let _ = tools::programs(&[("ip", "iproute2"), ("iptables", "iptables")]);
         let _ = tools::programs(&[("chromium", "chromium")]);
+        let _ = tools::programs(&[("/usr/sbin/sshd", "openssh-server")]);
     }
     let report = tools::folder().with_file_name(NOT_RUN_FILE);
     let _ = fs::remove_file(&report);

@@ -1,0 +1,68 @@
+//! The worker's work tree.
+
+use std::fs;
+
+use crate::source::{MAIN, Source, assert_fails};
+
+#[tokio::test]
+async fn nothing_of_a_build_reaches_the_next_one() {
+    let source = Source::new();
+    let mut base = source.commit("root");
+    source.checkout().update(MAIN, &base, None).await.unwrap();
+    for build in [
+        "echo x > file; echo '*' > .gitignore; git init nested; mkdir -p a/b; chmod 500 a",
+        "git switch -c topic; git commit --allow-empty -m x; touch .git/index.lock .git/shallow.lock",
+        "git update-index --skip-worktree file; echo x > file",
+        "echo x > .git/index; echo [ > .git/config; rm .git/HEAD",
+        "rm file; ln -s ../source.git file",
+        "git gc",
+        "rm -rf .git/objects",
+        "echo x > .git/shallow",
+        "for f in .git/objects/pack/*.pack; do rm -f $f; echo x > $f; done",
+        "rm -rf ../work",
+    ] {
+        source.sh(&format!("cd ../work; {build}"));
+        let head = source.commit("clean");
+        assert_eq!(source.checkout().update(MAIN, &head, Some(&base)).await, Ok(()), "{build}");
+        let found = source.sh("cd ../work; ls -A; cat file .git/HEAD; git status --short");
+        assert_eq!(found, format!(".git\nfile\nclean\n{head}"), "{build}");
+        base = head;
+    }
+}
+
+#[tokio::test]
+async fn earlier_fetches_outlast_an_unreachable_server() {
+    let source = Source::new();
+    let [a, b, c] = ["a", "b", "c"].map(|title| source.commit(title));
+    source.checkout().update(MAIN, &b, Some(&a)).await.unwrap();
+    fs::remove_dir_all(source.location()).unwrap();
+    assert_fails(source.checkout().update(MAIN, &c, None).await, "does not appear to be a git repository");
+    source.checkout().update(MAIN, &a, None).await.unwrap();
+    assert_eq!(fs::read_to_string(source.path("work/file")).unwrap(), "a\n");
+}
+
+#[tokio::test]
+async fn a_foreign_folder_is_not_cleaned() {
+    for create in ["mkdir ../work", "git clone . ../work", "git worktree add ../work"] {
+        let source = Source::new();
+        let head = source.commit("a");
+        source.sh(&format!("{create}; touch ../work/notes"));
+        assert_fails(source.checkout().update(MAIN, &head, None).await, "is not empty");
+        assert!(source.path("work/notes").exists());
+    }
+}
+
+#[tokio::test]
+async fn submodules_are_checked_out_cleaned_and_removed() {
+    let source = Source::new();
+    let without = source.commit("library");
+    source.sh("git clone --bare . ../library.git; git clone $PWD ../clone; cd ../clone
+        git -c protocol.file.allow=always submodule add ../library.git; git commit -m add; git push");
+    for build in [":", "cd ../work/library; echo x | tee file junk", "echo x > ../work/.git/modules/library/HEAD"] {
+        source.sh(build);
+        source.checkout().update(MAIN, &source.id(MAIN), None).await.unwrap();
+        assert_eq!(source.sh("cat ../work/library/*"), "library", "{build}");
+    }
+    source.checkout().update(MAIN, &without, None).await.unwrap();
+    assert_eq!(source.sh("ls ../work"), "file");
+}

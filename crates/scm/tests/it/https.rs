@@ -1,0 +1,123 @@
+//! Git over https: `git http-backend` behind a server that asks for a token.
+
+use std::fs;
+use std::io::{Seek as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::{Bytes, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response, http};
+use hyper_util::rt::TokioIo;
+use plimsoll_scm::{Git, Repository as _};
+use rustls::ServerConfig;
+use tokio::net::TcpListener;
+use tokio::process::Command;
+use tokio_rustls::TlsAcceptor;
+
+use crate::contract::check_git;
+use crate::environment::isolate;
+use crate::source::{MAIN, Source, assert_fails};
+
+const TOKEN: &str = "secret-token";
+
+fn encoded_token() -> String {
+    STANDARD.encode(format!("x-access-token:{TOKEN}"))
+}
+
+/// Starts the server, makes git trust it, and returns its URL.
+async fn serve(source: &Source, home: &Path) -> String {
+    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    fs::write(home.join("ca.pem"), identity.cert.pem()).unwrap();
+    fs::write(home.join(".gitconfig"), "[http]\nsslCAInfo = ~/ca.pem\n").unwrap();
+    fs::write(source.path("token"), format!("\u{feff}{TOKEN}\r\n")).unwrap();
+    source.sh("git config uploadpack.allowFilter true");
+    let (chain, key) = (vec![identity.cert.der().clone()], identity.signing_key.serialize_der().try_into().unwrap());
+    let tls = TlsAcceptor::from(Arc::new(
+        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
+    ));
+    let (listener, root) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), source.path(""));
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            stream.set_nodelay(true).unwrap();
+            let (stream, root) = (TokioIo::new(tls.accept(stream).await.unwrap()), root.clone());
+            let service = service_fn(move |request| answer(root.clone(), request));
+            tokio::spawn(http1::Builder::new().serve_connection(stream, service));
+        }
+    });
+    url
+}
+
+async fn answer(root: PathBuf, request: Request<Incoming>) -> http::Result<Response<Full<Bytes>>> {
+    let ((request, body), response) = (request.into_parts(), Response::builder());
+    let header = |name| request.headers.get(name).map_or("", |value| value.to_str().unwrap());
+    if header("authorization") != format!("Basic {}", encoded_token()) {
+        return response.status(401).header("www-authenticate", "Basic").body(Full::default());
+    }
+    if let Some(target) = request.uri.to_string().strip_prefix("/moved") {
+        return response.status(301).header("location", target).body(Full::default());
+    }
+    let mut input = tempfile::tempfile().unwrap();
+    input.write_all(&body.collect().await.unwrap().to_bytes()).unwrap();
+    input.rewind().unwrap();
+    let mut backend = Command::new("git");
+    backend.arg("http-backend").stdin(input).env("GIT_PROJECT_ROOT", &root).envs([
+        ("GIT_HTTP_EXPORT_ALL", "1"),
+        ("REMOTE_USER", "node"),
+        ("REQUEST_METHOD", request.method.as_str()),
+        ("PATH_INFO", request.uri.path()),
+        ("QUERY_STRING", request.uri.query().unwrap_or_default()),
+        ("CONTENT_TYPE", header("content-type")),
+        ("HTTP_CONTENT_ENCODING", header("content-encoding")),
+        ("GIT_PROTOCOL", header("git-protocol")),
+    ]);
+    let mut head = backend.output().await.unwrap().stdout;
+    let body = head.split_off(head.windows(4).position(|bytes| bytes == b"\r\n\r\n").unwrap() + 4);
+    fs::write(root.join("last-answer"), &body).unwrap();
+    let headers = str::from_utf8(&head).unwrap().lines().filter_map(|line| line.split_once(": "));
+    headers.fold(response, |response, (name, value)| response.header(name, value)).body(body.into())
+}
+
+#[tokio::test]
+async fn https_keeps_the_contract_and_the_token_off_the_disk() {
+    let Some(home) = isolate(&[]) else { return };
+    let source = Source::new();
+    check_git(&source, &format!("{}/source.git", serve(&source, &home).await)).await;
+    assert_eq!(source.sh(&format!("grep -rl -e {TOKEN} -e {} ..", encoded_token())), "../token");
+}
+
+#[tokio::test]
+async fn the_token_is_read_at_each_call_and_stays_secret() {
+    let Some(home) = isolate(&[]) else { return };
+    let source = Source::with_format("sha256");
+    let (head, server) = (source.commit("a"), serve(&source, &home).await);
+    let at = |url: &str| Git::new(&format!("{url}/source.git"), source.path("mirror"), Some(source.path("token")));
+    let git = at(&server);
+    for (token, cause) in [("expired", "the server refuses the token"), ("", "one line"), ("a1\nb2", "one line")] {
+        fs::write(source.path("token"), token).unwrap();
+        assert_fails(git.refs(&[MAIN]).await, cause);
+    }
+    fs::write(source.path("token"), format!("x-access-token:{TOKEN}")).unwrap();
+    assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], head);
+    assert_fails(at(&format!("{server}/moved")).refs(&[MAIN]).await, "error: 301");
+    assert_fails(at(&server.replace("https", "http")).refs(&[MAIN]).await, "needs an https URL");
+    source.hook(&format!("echo {TOKEN} may not push; exit 1"));
+    assert_fails(git.move_ref("refs/heads/green", None, &head, MAIN).await, "*** may not push");
+}
+
+#[tokio::test]
+async fn the_refs_of_pull_requests_are_not_transferred() {
+    let Some(home) = isolate(&[]) else { return };
+    let source = Source::new();
+    let (head, server) = (source.commit("a"), serve(&source, &home).await);
+    source.sh(&format!("(seq -f '{head} refs/heads/%g' 1000; seq -f '{head} refs/pull/%g/head' 100000) > packed-refs"));
+    let names: Vec<String> = (1..=1_000).map(|number| format!("refs/heads/{number}")).collect();
+    let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
+    assert_eq!(git.refs(&Vec::from_iter(names.iter().map(String::as_str))).await.unwrap().len(), 1_000);
+    assert!(fs::metadata(source.path("last-answer")).unwrap().len() < 100_000);
+}

@@ -1,0 +1,11 @@
+//! Tests with real git, over a path, ssh and https.
+
+#![cfg(test)]
+
+mod checkout;
+mod contract;
+mod environment;
+mod https;
+mod mirror;
+mod source;
+mod ssh;
