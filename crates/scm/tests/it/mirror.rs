@@ -16,6 +16,7 @@ fn import(source: &Source, commits: impl Iterator<Item = (usize, Vec<usize>)>) {
         stream +=
             &format!("commit {MAIN}\nmark :{number}\ncommitter Developer <> {date} +0000\ndata <<.\n{number}\n.\n");
         stream.extend(["from", "merge"].iter().zip(parents).map(|(kind, parent)| format!("{kind} :{parent}\n")));
+        stream += "M 644 inline file\ndata 0\n";
     }
     fs::write(source.path("stream"), stream).unwrap();
     source.sh("git fast-import < ../stream");
