@@ -62,6 +62,9 @@ async fn answer(root: PathBuf, request: Request<Incoming>) -> http::Result<Respo
     if let Some(target) = request.uri.to_string().strip_prefix("/moved") {
         return response.status(301).header("location", target).body(Full::default());
     }
+    if request.uri.query() == Some("service=git-receive-pack") && root.join("racing-head").exists() {
+        fs::rename(root.join("racing-head"), root.join("source.git").join(MAIN)).unwrap();
+    }
     let mut input = tempfile::tempfile().unwrap();
     input.write_all(&body.collect().await.unwrap().to_bytes()).unwrap();
     input.rewind().unwrap();
@@ -120,4 +123,15 @@ async fn the_refs_of_pull_requests_are_not_transferred() {
     let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
     assert_eq!(git.refs(&Vec::from_iter(names.iter().map(String::as_str))).await.unwrap().len(), 1_000);
     assert!(fs::metadata(source.path("last-answer")).unwrap().len() < 100_000);
+}
+
+#[tokio::test]
+async fn a_ref_moves_although_the_branch_advances_between_fetch_and_push() {
+    let Some(home) = isolate(&[]) else { return };
+    let source = Source::new();
+    let ([a, b], server) = (["a", "b"].map(|title| source.commit(title)), serve(&source, &home).await);
+    source.sh(&format!("git update-ref {MAIN} {a}; echo {b} > ../racing-head"));
+    let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
+    git.move_ref("refs/heads/green", None, &a, MAIN).await.unwrap();
+    assert_eq!((source.id("green"), source.id(MAIN)), (a, b));
 }
