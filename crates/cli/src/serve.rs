@@ -15,6 +15,7 @@ use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sou
 use plimsoll_node::environment::Environment;
 use plimsoll_node::members_file;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError};
+use plimsoll_node::validation::ValidationSetup;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
@@ -223,7 +224,8 @@ async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Res
     }
     let legacy = members_file::read(&config.data_dir)?;
     let engine = environment.directory.as_ref().map_or("none", |directory| directory.kind().name());
-    let node = Node::start(NodeOptions { legacy, ..config.node_options() }, environment).await?;
+    let validation = ValidationSetup::real(config).await?;
+    let node = Node::start_with(NodeOptions { legacy, ..config.node_options() }, environment, validation).await?;
     if node.peer_address().is_some() {
         members_file::remove(&config.data_dir);
     }
@@ -252,6 +254,7 @@ pub(crate) fn failure(error: &StartError) -> Failure {
         | StartError::Cluster(_)
         | StartError::Members(_)
         | StartError::Bucket(_)
+        | StartError::SecretFile { .. }
         | StartError::Https(_)
         | StartError::Tls(_) => Failure::Config { detail: error.to_string() },
         StartError::Address(_) | StartError::Thread(_) | StartError::Entropy => Failure::Other(anyhow!("{error}")),

@@ -8,9 +8,11 @@
 //! into digests while they are parsed. Those for GitHub are kept in a type that does not show them. No [`ConfigError`]
 //! has a secret.
 
+mod fields;
 mod file;
 mod rules;
 mod settings;
+mod validation;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -34,6 +36,7 @@ pub use crate::node_options::CorsOrigins;
 use crate::node_options::NodeOptions;
 use crate::packages::PackageOptions;
 use crate::rate_limits::Rate;
+use crate::validation::ValidationOptions;
 
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
@@ -92,6 +95,8 @@ pub struct Config {
     pub github: GithubOptions,
     /// Retention, quota and storage of packages.
     pub packages: PackageOptions,
+    /// Post-merge validation.
+    pub validation: ValidationOptions,
     /// Requests a second of one tenant; 0 for no limit.
     pub rate_per_second: u32,
     /// Requests at once of one tenant; 0 for the number of a second.
@@ -260,9 +265,10 @@ impl Config {
     /// [`ConfigError`]: the first that cannot be used.
     pub fn load(sources: &Sources) -> Result<Self, ConfigError> {
         let mut config = Self::defaults();
-        if let Some((path, text)) = &sources.file {
-            file::apply(path, text, &mut config)?;
-        }
+        let validation = match &sources.file {
+            Some((path, text)) => file::apply(path, text, &mut config)?.map(|table| (path, table)),
+            None => None,
+        };
         for (name, value) in sources.variables.iter().filter(|(_, value)| !value.is_empty()) {
             if let Some(setting) = SETTINGS.iter().find(|setting| setting.variable() == *name) {
                 setting.apply(&mut config, value, &Origin::Variable)?;
@@ -274,6 +280,11 @@ impl Config {
             }
         }
         config.check()?;
+        if let Some((path, table)) = validation {
+            let invalid =
+                |rule| ConfigError::Invalid { setting: validation::KEY, origin: Origin::File(path.clone()), rule };
+            validation::apply(&table, only_tenant(&config.tokens), &mut config.validation).map_err(invalid)?;
+        }
         Ok(config)
     }
 
@@ -303,6 +314,7 @@ impl Config {
             cors_origins: CorsOrigins::None,
             github: GithubOptions::default(),
             packages: PackageOptions::default(),
+            validation: ValidationOptions::default(),
             rate_per_second: 0,
             rate_burst: 0,
             tenant_transitions_max: 0,
@@ -451,6 +463,11 @@ impl Config {
         self.tokens = tokens;
         Ok(())
     }
+}
+
+/// The tenant of the tokens, if they all have the same one.
+fn only_tenant(tokens: &[BearerToken]) -> Option<&TenantId> {
+    tokens.first().map(BearerToken::tenant).filter(|tenant| tokens.iter().all(|token| token.tenant() == *tenant))
 }
 
 /// The variables that look like settings but are not: perhaps they are misspelt.

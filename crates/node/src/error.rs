@@ -52,6 +52,15 @@ pub enum StartError {
     /// The shared storage of files cannot be used.
     #[error("bucket: {0}")]
     Bucket(String),
+    /// A file with a token or a secret cannot be used. The error lacks the path, because the secret may have been put in its place.
+    #[error("validation: {setting}: cannot use the file: {source}")]
+    SecretFile {
+        /// The queue or webhook, and its key that names the file.
+        setting: String,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
     /// The operating system gives no random numbers.
     #[error("the operating system gives no random numbers")]
     Entropy,

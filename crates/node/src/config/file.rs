@@ -5,18 +5,21 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use super::settings::{SETTINGS, Setting, TOKENS};
-use super::{Config, ConfigError, Origin};
+use super::{Config, ConfigError, Origin, validation};
 use crate::access::{BearerToken, Scopes, TokenRule};
 
 /// Applies the settings of a file. The errors of the TOML library quote the line they are about, which may hold a
 /// secret, so only what they say and where is taken from them.
-pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<(), ConfigError> {
-    let table: Table = text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
+///
+/// Returns the table `validation`, which can be read only when the API tokens are known.
+pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Option<Value>, ConfigError> {
+    let mut table: Table = text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
         path: path.to_path_buf(),
         line: error.span().map_or(1, |span| line_of(text, span.start)),
         rule: error.message().to_owned(),
     })?;
     let origin = Origin::File(path.to_path_buf());
+    let validation = table.remove(validation::KEY);
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });
@@ -29,7 +32,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<(), 
             }
         }
     }
-    Ok(())
+    Ok(validation)
 }
 
 fn line_of(text: &str, at: usize) -> usize {
