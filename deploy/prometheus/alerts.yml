@@ -337,3 +337,58 @@ groups:
         annotations:
           summary: "Split-brain: {{ $labels.instance }} has another ledger than a member of its cluster"
           section: docs/troubleshooting.md#plimsollledgertwice
+
+      # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
+      - alert: PlimsollValidationHeadWaits
+        expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_waiting_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} waits though a slot is free"
+          section: docs/troubleshooting.md#plimsollvalidationheadwaits
+
+      - alert: PlimsollValidationHeadGivenUp
+        expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_given_up) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} gets no verdict: its builds do not start, or are lost"
+          section: docs/troubleshooting.md#plimsollvalidationheadgivenup
+
+      - alert: PlimsollValidationBranchUnreadable
+        expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_branch_unreadable) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The branch of {{ $labels.queue }} of {{ $labels.tenant }} cannot be read: new commits are not validated"
+          section: docs/troubleshooting.md#plimsollvalidationbranchunreadable
+
+      - alert: PlimsollValidationPromotionFailing
+        expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_promotion_failing) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The promoted ref of {{ $labels.queue }} of {{ $labels.tenant }} does not follow the last green commit"
+          section: docs/troubleshooting.md#plimsollvalidationpromotionfailing
+
+      - alert: PlimsollValidationWebhookFailing
+        expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="failed"}[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The webhook {{ $labels.webhook }} does not accept events"
+          section: docs/troubleshooting.md#plimsollvalidationwebhookfailing
+
+      - alert: PlimsollValidationWebhookDropped
+        expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="dropped"}[1h])) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The webhook {{ $labels.webhook }} has missed events"
+          section: docs/troubleshooting.md#plimsollvalidationwebhookdropped

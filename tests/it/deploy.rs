@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use plimsoll_node::config::{Config, Sources};
@@ -85,6 +85,7 @@ fn the_unit_and_the_container_fit_what_they_run() {
     let from = format!("FROM rust:{}-", toolchain.unwrap().trim_matches('"'));
     assert!(read("deploy/container/Containerfile").contains(&from), "it builds with the toolchain of the workspace");
     assert!(read("deploy/container/Containerfile").contains(" ca-certificates"), "it can call what speaks HTTPS");
+    assert!(read("deploy/container/Containerfile").contains(" git openssh-client"), "it can read repositories");
 }
 
 /// A rule of `alerts.yml`.
@@ -218,9 +219,21 @@ fn numbers_of_the_alerts_are_those_of_the_examples() {
     }
 }
 
+/// Writes an example with a queue and a webhook, which have metrics of their own. Nothing is polled, so nothing is sent.
+fn with_validation(region: &str, folder: &Path) -> PathBuf {
+    let (config, secret) = (folder.join(format!("{region}.toml")), folder.join("secret"));
+    let example = read(&format!("deploy/example/{region}.toml"));
+    let queue = format!("name = 'web'\ntenant = 'acme'\ngit = '{}'\npoll_s = 0", text(folder));
+    let webhook = format!("name = 'chat'\nurl = 'https://chat.example'\nsecret_file = '{}'", text(&secret));
+    fs::write(&secret, "secret").unwrap();
+    fs::write(&config, format!("{example}\n[[validation.queues]]\n{queue}\n[[validation.webhooks]]\n{webhook}"))
+        .unwrap();
+    config
+}
+
 /// A member made of an example, with its addresses and paths on this machine.
 fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
-    let config = root().join(format!("deploy/example/{region}.toml"));
+    let config = with_validation(region, folder);
     let tls = folder.join(region).join("tls");
     let peer = format!("{host}:{}", port(host));
     let mut certify = Command::new(binary());

@@ -361,6 +361,7 @@ fn golden_configuration_reference() {
             page.push_str(&format!("\n### `{key}`\n\n{meaning}\n\n`{variable}`, {flag}{default}\n"));
         }
     }
+    page.push_str(include_str!("golden/validation-settings.txt"));
     expect("docs/configuration.md", &page);
 }
 

@@ -17,6 +17,7 @@ mod folders;
 mod format;
 mod fuzz;
 mod golden;
+mod grpc;
 mod history;
 mod layering;
 mod packages;

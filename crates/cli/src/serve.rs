@@ -238,6 +238,9 @@ async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Res
         version = env!("CARGO_PKG_VERSION"),
         "serving"
     );
+    if let Some(address) = node.grpc_addr() {
+        tracing::info!(%address, "serving gRPC");
+    }
     Ok(node)
 }
 
@@ -245,7 +248,9 @@ async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Res
 pub(crate) fn failure(error: &StartError) -> Failure {
     match error {
         StartError::Listen { source, .. } if source.kind() == io::ErrorKind::AddrInUse => Failure::Passing {
-            detail: format!("{error}\n  Stop the program that uses this address, or choose another one with --listen."),
+            detail: format!(
+                "{error}\n  Stop the program that uses this address, or choose another one with --listen, --peer-listen or --grpc-listen."
+            ),
         },
         error if error.may_pass() => Failure::Passing { detail: error.to_string() },
         StartError::Directory(_)

@@ -215,7 +215,7 @@ impl Caller {
         Self { tenant: tenant.clone(), has_token: true }
     }
 
-    fn without_token(tenant: &TenantId) -> Self {
+    pub(crate) fn without_token(tenant: &TenantId) -> Self {
         Self { tenant: tenant.clone(), has_token: false }
     }
 }

@@ -283,7 +283,9 @@ impl Config {
         if let Some((path, table)) = validation {
             let invalid =
                 |rule| ConfigError::Invalid { setting: validation::KEY, origin: Origin::File(path.clone()), rule };
-            validation::apply(&table, only_tenant(&config.tokens), &mut config.validation).map_err(invalid)?;
+            let inherited =
+                validation::Inherited { tenant: only_tenant(&config.tokens), github_api: &config.github.api };
+            validation::apply(&table, &inherited, &mut config.validation).map_err(invalid)?;
         }
         Ok(config)
     }
@@ -367,7 +369,12 @@ impl Config {
         });
         let has_both = self.anon_read != AnonRead::Nothing && self.anon_projections != AnonRead::Nothing;
         let both = "anon_projections has no effect, because anon_read is set and opens all data of its tenant";
-        unsafe_tokens.chain(has_both.then(|| both.to_owned())).collect()
+        let queues = self.validation.queues.iter().map(|queue| &queue.settings);
+        let without_token =
+            queues.filter(|queue| self.tokens.iter().all(|token| *token.tenant() != queue.tenant)).map(|queue| {
+                format!("the tenant {} of the validation queue {} has no API token", queue.tenant, queue.name)
+            });
+        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(without_token).collect()
     }
 
     /// The engine's share of the cache: a sixth, for the scans and lists that nothing else caches.

@@ -4,6 +4,7 @@
 //! [`Environment`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -29,7 +30,7 @@ use tokio::net::TcpListener;
 
 use crate::config::Config;
 use crate::error::StartError;
-use crate::https::{Https, HttpsListener};
+use crate::https::{Https, HttpsListener, Protocol};
 pub use crate::tasks::writer::{SimulatedSync, Writing};
 
 /// Whether answers carry a `date`.
@@ -123,15 +124,14 @@ impl Environment {
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
-        let in_use = |source| StartError::Listen { address: config.listen, source };
-        let listener = TcpListener::bind(config.listen).await.map_err(in_use)?;
+        let listener = listen(config.listen).await?;
         let https = match (&config.https_cert, &config.https_key) {
             (Some(certificate), Some(key)) => Some(Arc::new(Https::open(certificate.clone(), key.clone())?)),
             _ => None,
         };
         let listener: Box<dyn Listener> = match https.clone() {
-            Some(https) => Box::new(HttpsListener { listener: Box::new(listener), https }),
-            None => Box::new(listener),
+            Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http1 }),
+            None => listener,
         };
         // The node accepts transitions even if its ledger cannot be opened.
         let ledger = directory
@@ -173,9 +173,11 @@ async fn network(config: &Config) -> Result<Option<Network>, StartError> {
     if !security.allows(address) {
         return Err(ClusterError::Unprotected { address }.into());
     }
-    let in_use = |source| StartError::Listen { address, source };
-    let listener = TcpListener::bind(address).await.map_err(in_use)?;
-    Ok(Some(Network { listener: Box::new(listener), connector: Arc::new(Tcp), security }))
+    Ok(Some(Network { listener: listen(address).await?, connector: Arc::new(Tcp), security }))
+}
+
+pub(crate) async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {
+    Ok(Box::new(TcpListener::bind(address).await.map_err(|source| StartError::Listen { address, source })?))
 }
 
 /// The system's clock, clamped to the years 1970 to 2554.
@@ -188,13 +190,34 @@ pub fn system_time() -> UnixNanos {
 #[cfg(test)]
 pub(crate) mod fixture {
     use std::io;
-    use std::net::SocketAddr;
 
     use plimsoll_cluster::net::Connecting;
     use tokio::io::DuplexStream;
     use tokio::sync::mpsc;
 
     use super::*;
+
+    /// A single node without disks or sockets.
+    pub(crate) fn in_memory(handed: Handed, wall_clock: WallClock) -> Environment {
+        Environment {
+            wall_clock,
+            seed: 1,
+            engine: Arc::new(Memory::new()),
+            ledger: Some(LedgerStorage::over(Arc::new(Memory::new()))),
+            blobs: None,
+            free_bytes: Arc::new(|| None),
+            listener: Box::new(handed),
+            file_sending: None,
+            https: None,
+            log_lines_lost: Arc::new(|| 0),
+            date_header: DateHeader::Absent,
+            writing: Writing::Threads,
+            peers: None,
+            github: None,
+            bucket: None,
+            directory: None,
+        }
+    }
 
     /// Connections a test hands over.
     pub(crate) struct Handed(mpsc::Receiver<DuplexStream>);

@@ -43,7 +43,8 @@ pub struct Https {
 
 struct Current {
     files: [Vec<u8>; 2],
-    acceptor: TlsAcceptor,
+    http1: TlsAcceptor,
+    http2: TlsAcceptor,
     /// The last error that was logged about the files.
     trouble: Option<String>,
 }
@@ -101,10 +102,13 @@ impl Current {
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|versions| versions.with_no_client_auth().with_single_cert(chain, private));
-        let mut config =
-            config.map_err(|error| broken(certificate, format!("cannot be used with its key: {error}")))?;
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { files, acceptor: TlsAcceptor::from(Arc::new(config)), trouble: None })
+        let config = config.map_err(|error| broken(certificate, format!("cannot be used with its key: {error}")))?;
+        let acceptor = |protocol: &[u8]| {
+            let mut config = config.clone();
+            config.alpn_protocols = vec![protocol.to_vec()];
+            TlsAcceptor::from(Arc::new(config))
+        };
+        Ok(Self { files, http1: acceptor(b"http/1.1"), http2: acceptor(b"h2"), trouble: None })
     }
 }
 
@@ -120,6 +124,14 @@ pub(crate) async fn watch(https: Arc<Https>) {
 pub(crate) struct HttpsListener {
     pub(crate) listener: Box<dyn Listener>,
     pub(crate) https: Arc<Https>,
+    pub(crate) protocol: Protocol,
+}
+
+/// The protocol that a listener offers by ALPN.
+#[derive(Clone, Copy)]
+pub(crate) enum Protocol {
+    Http1,
+    Http2,
 }
 
 impl Listener for HttpsListener {
@@ -130,7 +142,10 @@ impl Listener for HttpsListener {
     fn accept(&mut self) -> Connecting<'_> {
         Box::pin(async {
             let stream = self.listener.accept().await?;
-            let acceptor = self.https.lock().acceptor.clone();
+            let acceptor = match self.protocol {
+                Protocol::Http1 => self.https.lock().http1.clone(),
+                Protocol::Http2 => self.https.lock().http2.clone(),
+            };
             Ok(Box::new(Secured::Shaking(Box::new(acceptor.accept(stream)))) as Box<dyn Stream>)
         })
     }

@@ -21,6 +21,7 @@ mod error;
 pub mod export;
 mod file_quota;
 pub mod github;
+mod grpc;
 mod http;
 pub mod https;
 pub mod members_file;

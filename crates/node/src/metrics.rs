@@ -4,10 +4,12 @@
 //! The state of the store is read at each scrape. There is no global registry: two nodes in one process count separately.
 
 mod github;
+mod grpc;
 mod histogram;
 mod ledger;
 mod peers;
 mod text_format;
+mod validation;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,8 +24,12 @@ use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::{Kind, Problem};
 
 pub(crate) use github::{GithubMetrics, Outcome};
+use grpc::GrpcMetrics;
 use histogram::Histogram;
 use text_format::{Family, counter, gauge, or_nan};
+
+use crate::validation::leader::webhooks::Webhook;
+use crate::validation::queues::Queues;
 
 /// The label of requests that match no route.
 const NO_ROUTE: &str = "none";
@@ -54,6 +60,8 @@ pub(crate) struct Metrics {
     waiters: Arc<AtomicU64>,
     tenants: Vec<TenantId>,
     pub(crate) github: Arc<GithubMetrics>,
+    pub(crate) grpc: GrpcMetrics,
+    webhooks: Vec<Arc<Webhook>>,
 }
 
 /// The counters of one route and method. A request costs three additions, close together in memory.
@@ -143,7 +151,14 @@ impl Metrics {
             waiters: Arc::default(),
             tenants: tenants.into_iter().collect(),
             github: Arc::default(),
+            grpc: GrpcMetrics::default(),
+            webhooks: Vec::new(),
         }
+    }
+
+    /// Also reports the counters of these webhooks.
+    pub(crate) fn with_webhooks(self, webhooks: Vec<Arc<Webhook>>) -> Self {
+        Self { webhooks, ..self }
     }
 
     /// The index of a request's counters, for [`Metrics::at`].
@@ -236,6 +251,13 @@ impl Metrics {
             "Memory used by the bodies of requests, at most 192 MiB. Small bodies are not counted.",
         )
         .value(body_bytes);
+    }
+
+    /// Appends the metrics of validation queues, their webhooks, and the gRPC API.
+    pub(crate) async fn render_validation(&self, text: &mut String, queues: &Queues) {
+        validation::render_queues(queues, text).await;
+        validation::render_webhooks(&self.webhooks, text);
+        self.grpc.render(text);
     }
 
     /// These families are sorted by name, and an empty line follows each.

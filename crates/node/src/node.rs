@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::{NodeId, TenantId};
@@ -15,7 +15,8 @@ use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
 use crate::access::{Access, BearerToken};
-use crate::environment::Environment;
+use crate::environment::{Environment, Listener};
+use crate::grpc::server::GrpcServer;
 use crate::http;
 use crate::http::app::{App, Inner, RequestState};
 use crate::http::server::{self, Server};
@@ -52,35 +53,29 @@ impl Node {
     pub async fn start_with(
         options: NodeOptions,
         environment: Environment,
-        validation: ValidationSetup,
+        mut validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
         let local_addr = environment.listener.local_addr().map_err(StartError::Address)?;
         let random = SplitMix64::new(environment.seed);
-        let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-        let (projections, writer) =
-            Projections::open(Arc::clone(&environment.engine), fresh, &store_options(&options, &environment))?;
-        let (identity, format) = (projections.identity(), projections.format());
-        let ((stop, stopping), draining) = (watch::channel(false), Arc::new(AtomicBool::new(false)));
-        let writing = environment.writing;
-        let writer = WriterTask::spawn(writer, writing.clone()).map_err(StartError::Thread)?;
+        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &environment)).transpose()?;
+        let (projections, writer) = open_store(&options, &environment, &random)?;
+        let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
         let together = join(&options, environment.peers, &projections, &environment.wall_clock, local_addr, &random);
         let (cluster, cluster_tasks) = together.await?.unzip();
         let is_apart = cluster.is_none() && is_of_cluster(&projections)?;
         let alone = Peers::alone(identity.node, &options.region, &environment.wall_clock, is_apart);
         let peers = cluster.as_ref().map_or(alone, Peers::Members);
-        let storage = environment.ledger;
-        let (ledger, ledger_tasks) =
-            ledger::start(storage, (&writing, Arc::clone(&environment.free_bytes)), peers, random.draw()).await.unzip();
-        let purges = (!is_apart).then_some((&environment.wall_clock, options.retention));
-        let mut background =
-            start_maintenance(environment.https.as_ref(), &writing, &projections, (cluster.as_ref(), purges));
-        let kept = environment
-            .blobs
-            .map(|blobs| blobs.with_reserve(Arc::clone(&environment.free_bytes), options.reserve_bytes));
+        let disk = (&environment.writing, Arc::clone(&environment.free_bytes));
+        let (ledger, ledger_tasks) = ledger::start(environment.ledger, disk, peers, random.draw()).await.unzip();
+        let purges = (cluster.as_ref(), (!is_apart).then_some((&environment.wall_clock, options.retention)));
+        let mut background = start_maintenance(environment.https.as_ref(), &environment.writing, &projections, purges);
+        let (free_bytes, reserve_bytes) = (environment.free_bytes, options.reserve_bytes);
+        let kept = environment.blobs.map(|blobs| blobs.with_reserve(Arc::clone(&free_bytes), reserve_bytes));
         let (files, others) = ((kept, environment.bucket, environment.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
-        let queues = start_validation(&mut background, validation.queues, (ledger.as_ref(), blobs.as_ref()), &stopping);
+        let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
         let ((routes, description), tenants) = (http::openapi::described_routes(), tenants(&options));
+        let metrics = Metrics::new(identity.node, http::described(&description), tenants.clone());
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -91,30 +86,30 @@ impl Node {
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
-            rate_limits: RateLimits::new(tenants.iter().cloned(), options.rate),
+            rate_limits: RateLimits::new(tenants, options.rate),
             github: options.github,
             packages: options.packages,
             queues,
-            metrics: Metrics::new(identity.node, http::described(&description), tenants),
-            draining: Arc::clone(&draining),
+            metrics: metrics.with_webhooks(validation.webhooks),
+            draining: Arc::default(),
             log_lines_lost: environment.log_lines_lost,
             stopping,
-            free_bytes: environment.free_bytes,
-            reserve_bytes: options.reserve_bytes,
+            free_bytes,
+            reserve_bytes,
             requests: RequestState::default(),
         });
         start_github(&mut background, &app, identity.node, (environment.github, &environment.wall_clock));
         let api = http::api(routes, &description, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: environment.date_header, grace: options.shutdown_grace };
-        let serving = server::serve(environment.listener, server, options.connections_max);
         Ok(RunningNode {
             local_addr,
             identity,
-            format,
-            draining,
+            grpc_addr: grpc.as_ref().map(|grpc| grpc.local_addr),
+            format: projections.format(),
+            draining: Arc::clone(&server.app.draining),
             https: environment.https,
             stop,
-            server: ServerTask::spawn(serving),
+            server: ServerTask::spawn(serve(environment.listener, server, grpc, options.connections_max)),
             cluster,
             cluster_tasks,
             ledger_tasks,
@@ -125,6 +120,24 @@ impl Node {
             _directory: environment.directory,
         })
     }
+}
+
+/// Opens the store of projections, and starts its writer.
+fn open_store(
+    options: &NodeOptions,
+    environment: &Environment,
+    random: &SplitMix64,
+) -> Result<(Projections, WriterTask), StartError> {
+    let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
+    let (projections, writer) =
+        Projections::open(Arc::clone(&environment.engine), fresh, &store_options(options, environment))?;
+    Ok((projections, WriterTask::spawn(writer, environment.writing.clone()).map_err(StartError::Thread)?))
+}
+
+/// Serves HTTP and gRPC until the node stops.
+async fn serve(listener: Box<dyn Listener>, http: Server, grpc: Option<GrpcServer>, connections_max: usize) {
+    let grpc = OptionFuture::from(grpc.map(|grpc| grpc.serve(http.app.clone(), http.grace)));
+    tokio::join!(server::serve(listener, http, connections_max), grpc);
 }
 
 /// Starts the tasks that reload the certificate for clients, purge retired artifacts, and watch the disk.
@@ -212,7 +225,7 @@ fn tenants(options: &NodeOptions) -> Vec<TenantId> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::sync::atomic::Ordering;
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use plimsoll_domain::id::Region;
     use plimsoll_domain::timestamp::UnixNanos;
@@ -223,9 +236,7 @@ mod tests {
 
     use super::*;
     use crate::config::CorsOrigins;
-    use crate::environment::LedgerStorage;
-    use crate::environment::fixture::Handed;
-    use crate::environment::{DateHeader, Writing};
+    use crate::environment::fixture::{Handed, in_memory};
     use crate::github::{GithubOptions, Secret, secrets, signature};
     use crate::packages::PackageOptions;
 
@@ -242,24 +253,7 @@ mod tests {
         wall_clock: WallClock,
     ) -> (RunningNode, mpsc::Sender<DuplexStream>) {
         let (connect, handed) = Handed::new();
-        let environment = Environment {
-            wall_clock,
-            seed,
-            engine: Arc::new(engine),
-            ledger: Some(LedgerStorage::over(Arc::new(Memory::new()))),
-            blobs: None,
-            free_bytes,
-            listener: Box::new(handed),
-            file_sending: None,
-            https: None,
-            log_lines_lost: Arc::new(|| 0),
-            date_header: DateHeader::Absent,
-            writing: Writing::Threads,
-            peers: None,
-            github: None,
-            bucket: None,
-            directory: None,
-        };
+        let environment = Environment { seed, engine: Arc::new(engine), free_bytes, ..in_memory(handed, wall_clock) };
         let options = NodeOptions {
             region: Region::parse("eu").unwrap(),
             cluster: None,

@@ -24,6 +24,7 @@ use crate::tasks::writer::WriterTask;
 #[derive(Debug)]
 pub struct RunningNode {
     pub(crate) local_addr: SocketAddr,
+    pub(crate) grpc_addr: Option<SocketAddr>,
     pub(crate) identity: StoredIdentity,
     pub(crate) format: Format,
     pub(crate) draining: Arc<AtomicBool>,
@@ -54,6 +55,12 @@ impl RunningNode {
     pub fn url(&self) -> String {
         let scheme = if self.https.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.local_addr)
+    }
+
+    /// The address of its gRPC API, if it has one.
+    #[must_use]
+    pub const fn grpc_addr(&self) -> Option<SocketAddr> {
+        self.grpc_addr
     }
 
     /// The node.

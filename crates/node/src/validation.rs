@@ -3,8 +3,8 @@
 //! Any node answers reads, ingests heads, and serves workers. The leader of the ledger does the work that is due by itself. That work is
 //! derived from the ledger, so the next leader continues it.
 //!
-//! - `setup`: the queues of a node, with their repositories and runners. `real_setup` makes them from the configured `options`. A
-//!   simulation brings its own.
+//! - `setup`: the queues of a node, with their repositories and runners. `node_setup` adds webhooks and the gRPC listener.
+//!   `real_setup` makes all of them from the configured `options`, and a simulation brings its own.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
 //! - `leader`: polling, deadlines, builds at CI systems, promotion.
@@ -14,17 +14,19 @@ pub(crate) mod error;
 pub(crate) mod ingest;
 pub(crate) mod leader;
 pub(crate) mod logs;
+mod node_setup;
 pub(crate) mod options;
 pub(crate) mod queue_handle;
 pub(crate) mod queues;
 mod real_setup;
 mod runner;
-mod runners;
+pub(crate) mod runners;
 mod setup;
 pub(crate) mod views;
 pub(crate) mod worker_protocol;
 
+pub use node_setup::ValidationSetup;
 pub use options::ValidationOptions;
 pub use runner::{Build, RunStatus, Runner, RunnerError};
 pub use runners::fake::FakeRunner;
-pub use setup::{QueueSettings, QueueSetup, ValidationSetup};
+pub use setup::{QueueSettings, QueueSetup};

@@ -3,13 +3,19 @@
 mod conflicts;
 mod git_names;
 
+use std::time::Duration;
+
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{QueueName, SLOTS_MAX};
+use plimsoll_domain::ledger::validation::{Label, QueueName, SLOTS_MAX};
 use toml::Value;
 
 use super::fields::Fields;
 use super::rules::path;
+use crate::github::ApiAddress;
+use crate::remote_server::Url;
+use crate::validation::leader::webhooks::WebhookOptions;
 use crate::validation::options::{GitOptions, QueueOptions, RunnerOptions};
+use crate::validation::runners::github_actions::ActionsOptions;
 use crate::validation::{QueueSettings, ValidationOptions};
 
 /// The key of the table.
@@ -17,6 +23,9 @@ pub(super) const KEY: &str = "validation";
 
 /// Each queue has its own tasks at the leader, and its own series of metrics.
 const QUEUES_MAX: usize = 10_000;
+
+/// Each webhook has a task and a cursor for each of its queues.
+const WEBHOOKS_MAX: usize = 64;
 
 const DAY_S: u32 = 86_400;
 
@@ -36,15 +45,19 @@ const QUEUE_KEYS: &[&str] = &[
     "open_ingest",
 ];
 
-/// Reads the table into `options`. `only_tenant` is the tenant of all API tokens, if they have the same one.
-pub(super) fn apply(
-    table: &Value,
-    only_tenant: Option<&TenantId>,
-    options: &mut ValidationOptions,
-) -> Result<(), String> {
-    let fields = Fields::new(table, &["queues"])?;
-    options.queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, only_tenant))?;
-    conflicts::check_queues(&options.queues)
+/// The defaults that follow from other settings.
+pub(super) struct Inherited<'a> {
+    /// The tenant of all API tokens, if they have the same one.
+    pub(super) tenant: Option<&'a TenantId>,
+    pub(super) github_api: &'a ApiAddress,
+}
+
+/// Reads the table into `options`.
+pub(super) fn apply(table: &Value, inherited: &Inherited<'_>, options: &mut ValidationOptions) -> Result<(), String> {
+    let fields = Fields::new(table, &["queues", "webhooks"])?;
+    options.queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
+    options.webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
+    conflicts::check(&options.queues, &options.webhooks)
 }
 
 /// Reads a list of tables. An error has the name of its table, or else its position.
@@ -62,9 +75,11 @@ fn each<Parsed>(
     parsed.collect()
 }
 
-fn queue(table: &Value, only_tenant: Option<&TenantId>) -> Result<QueueOptions, String> {
+fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, String> {
     let fields = Fields::new(table, QUEUE_KEYS)?;
-    let defaults = QueueSettings::new(tenant(&fields, only_tenant)?, fields.required_text("name", QueueName::parse)?);
+    let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| inherited.tenant.cloned());
+    let tenant = tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?;
+    let defaults = QueueSettings::new(tenant, fields.required_text("name", QueueName::parse)?);
     let settings = QueueSettings {
         repository: fields.text("repository", git_names::repository)?,
         branch: fields.text("branch", git_names::branch)?.unwrap_or(defaults.branch),
@@ -80,19 +95,53 @@ fn queue(table: &Value, only_tenant: Option<&TenantId>) -> Result<QueueOptions, 
         location: fields.required_text("git", git_names::location)?,
         token_file: fields.text("git_token_file", path)?,
     };
-    let runner = fields.value("runner", runner)?.unwrap_or(RunnerOptions::Worker);
-    Ok(QueueOptions { settings, git, runner })
+    let runner = fields.value("runner", |value| runner(value, &settings.branch, inherited.github_api))?;
+    Ok(QueueOptions { settings, git, runner: runner.unwrap_or(RunnerOptions::Worker) })
 }
 
-fn tenant(fields: &Fields<'_>, only_tenant: Option<&TenantId>) -> Result<TenantId, String> {
-    let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| only_tenant.cloned());
-    tenant.ok_or_else(|| "tenant: must be set, unless all API tokens belong to one tenant".to_owned())
-}
-
-fn runner(value: &Value) -> Result<RunnerOptions, String> {
+fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {
     match value.as_str() {
         Some("worker") => Ok(RunnerOptions::Worker),
         Some("fake") => Ok(RunnerOptions::Fake),
-        _ => Err(r#"must be "worker" or "fake""#.to_owned()),
+        None if value.is_table() => github_actions(value, branch, github_api).map(RunnerOptions::GithubActions),
+        _ => Err(r#"must be "worker", "fake", or a table with github_actions, workflow and token_file"#.to_owned()),
     }
 }
+
+fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Result<ActionsOptions, String> {
+    let fields = Fields::new(table, &["github_actions", "workflow", "api", "token_file", "ref", "poll_s"])?;
+    Ok(ActionsOptions {
+        repository: fields.required_text("github_actions", git_names::repository)?,
+        workflow: fields.required_text("workflow", git_names::workflow)?,
+        api: fields.text("api", ApiAddress::parse)?.unwrap_or_else(|| github_api.clone()),
+        token_file: fields.required_text("token_file", path)?,
+        reference: fields.text("ref", git_names::ref_name)?.unwrap_or_else(|| branch.to_owned()),
+        poll: fields.seconds("poll_s", 1..=600)?.unwrap_or(Duration::from_secs(5)),
+    })
+}
+
+fn webhook(table: &Value) -> Result<WebhookOptions, String> {
+    let fields = Fields::new(table, &["name", "url", "secret_file", "tenant", "queues"])?;
+    Ok(WebhookOptions {
+        name: fields.required_text("name", webhook_name)?,
+        url: fields.required_text("url", Url::parse)?,
+        secret_file: fields.required_text("secret_file", path)?,
+        tenant: fields.text("tenant", TenantId::parse)?,
+        queues: fields
+            .value("queues", |list| queue_names(list).ok_or("must be a list of one or more names of queues"))?,
+    })
+}
+
+fn webhook_name(text: &str) -> Result<Label, &'static str> {
+    let name = Label::new(text);
+    let is_valid = (1..=64).contains(&text.len()) && name.as_str() == text;
+    is_valid.then_some(name).ok_or("must have 1 to 64 bytes, without control characters or surrounding spaces")
+}
+
+fn queue_names(list: &Value) -> Option<Vec<QueueName>> {
+    let names = list.as_array().filter(|names| !names.is_empty())?;
+    names.iter().map(|name| QueueName::parse(name.as_str()?).ok()).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -40,6 +40,11 @@ impl<'a> Family<'a> {
     }
 }
 
+/// Escapes the value of a label.
+pub(super) fn escaped(value: &str) -> String {
+    value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
+}
+
 /// An unknown value is `NaN`.
 pub(super) fn or_nan(value: Option<impl Display>) -> String {
     value.map_or_else(|| "NaN".to_owned(), |value| value.to_string())

@@ -27,7 +27,7 @@ use crate::github::records::LocalLedger;
 use crate::http::app::App;
 use crate::packages::PackageOptions;
 use crate::validation::queues::Queues;
-use crate::validation::{QueueSetup, leader};
+use crate::validation::{ValidationSetup, leader};
 
 /// A set of tasks. Dropping it aborts them.
 #[derive(Debug, Default)]
@@ -116,14 +116,14 @@ pub(crate) fn start_github(
 /// Starts the tasks of the validation queues, if there are any, and a ledger.
 pub(crate) fn start_validation(
     background: &mut Background,
-    setups: Vec<QueueSetup>,
+    setup: &ValidationSetup,
     (ledger, blobs): (Option<&Consensus>, Option<&BlobStore>),
     stopping: &watch::Receiver<bool>,
 ) -> Queues {
-    let Some(ledger) = ledger.filter(|_| !setups.is_empty()) else { return Queues::default() };
-    let queues = Queues::new(setups, ledger, blobs, stopping);
+    let Some(ledger) = ledger.filter(|_| !setup.queues.is_empty()) else { return Queues::default() };
+    let queues = Queues::new(setup.queues.clone(), ledger, blobs, stopping);
     background.spawn(queues.clone().follow(ledger.clone()));
-    background.spawn(leader::run(queues.clone(), ledger.clone(), Vec::new()));
+    background.spawn(leader::run(queues.clone(), ledger.clone(), setup.webhooks.clone()));
     queues
 }
 

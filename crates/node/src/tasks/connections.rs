@@ -67,6 +67,11 @@ impl Connections {
         Self { tasks: JoinSet::new(), room, probing }
     }
 
+    /// For a server that has no probes: all slots are regular.
+    pub(crate) fn without_probes(max: usize) -> Self {
+        Self { probing: Arc::new(Semaphore::new(0)), ..Self::new(max) }
+    }
+
     /// Waits for a slot, preferably a regular one.
     pub(crate) async fn room(&self) -> Slot {
         let (permit, others) = tokio::select! {
@@ -128,7 +133,7 @@ impl ServerTask {
     /// Waits until the task has ended, by itself or because it was told to. May be asked again.
     pub(crate) async fn ended(&mut self) -> Result<(), StopError> {
         if let Some(Err(error)) = self.task.join_next().await {
-            tracing::error!(%error, "the HTTP server has failed");
+            tracing::error!(%error, "the HTTP or gRPC server has failed");
             self.outcome = Err(StopError::Server);
         }
 

@@ -1,14 +1,20 @@
 //! Validation as the configuration describes it: with URLs and paths, where `setup` has repositories and runners.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use super::leader::webhooks::WebhookOptions;
+use super::runners::github_actions::ActionsOptions;
 use super::setup::QueueSettings;
 
 /// The settings of post-merge validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ValidationOptions {
+    /// The address of the gRPC API; `None` turns it off.
+    pub grpc_listen: Option<SocketAddr>,
     pub(crate) queues: Vec<QueueOptions>,
+    pub(crate) webhooks: Vec<WebhookOptions>,
 }
 
 /// One of `[[validation.queues]]`.
@@ -32,4 +38,5 @@ pub(crate) struct GitOptions {
 pub(crate) enum RunnerOptions {
     Worker,
     Fake,
+    GithubActions(ActionsOptions),
 }

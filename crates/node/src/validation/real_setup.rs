@@ -1,61 +1,132 @@
-//! Makes real repositories and runners from the configuration.
+//! Makes real repositories, runners, webhooks and the gRPC listener from the configuration.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
+use plimsoll_cluster::net::Tcp;
+use plimsoll_dial::https::Https;
 use plimsoll_scm::{Git, Repository};
 
+use super::leader::webhooks::{Webhook, WebhookOptions};
+use super::node_setup::ValidationSetup;
 use super::options::{GitOptions, QueueOptions, RunnerOptions};
 use super::runner::Runner;
 use super::runners::fake::FakeRunner;
-use super::setup::{QueueSetup, ValidationSetup};
+use super::runners::github_actions::GithubActions;
+use super::setup::QueueSetup;
 use crate::config::Config;
-use crate::environment::system_time;
+use crate::environment::{listen, system_time};
 use crate::error::StartError;
+use crate::github::Secret;
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";
 
 impl ValidationSetup {
-    /// The queues of the configuration. No repository is contacted yet, so a node starts while its forge is down.
+    /// The queues, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its forge is down.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
-        Ok(Self { queues: queues(&config.validation.queues, &config.data_dir.join(MIRRORS))? })
+        let options = &config.validation;
+        let grpc = match options.grpc_listen {
+            Some(address) => Some(listen(address).await?),
+            None => None,
+        };
+        let mut shared = Shared { mirrors: config.data_dir.join(MIRRORS), ..Shared::default() };
+        Ok(Self {
+            queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
+            webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
+            grpc,
+        })
     }
 }
 
-fn queues(options: &[QueueOptions], mirrors: &Path) -> Result<Vec<QueueSetup>, StartError> {
-    let mut sources = BTreeMap::<_, Arc<dyn Repository>>::new();
-    let mut queues = Vec::new();
-    for QueueOptions { settings, git, runner } in options {
+/// The resources that queues and webhooks share. Each is made at its first use.
+#[derive(Default)]
+struct Shared {
+    mirrors: PathBuf,
+    repositories: BTreeMap<GitOptions, Arc<dyn Repository>>,
+    https: OnceCell<Option<Https>>,
+}
+
+impl Shared {
+    fn queue(&mut self, QueueOptions { settings, git, runner }: &QueueOptions) -> Result<QueueSetup, StartError> {
         let setting = |key: &str| format!("queue {:?}: {key}", settings.name.as_str());
         if let Some(path) = &git.token_file {
             check_secret_file(setting("git_token_file"), path)?;
         }
-        let open = || Arc::new(Git::new(&git.location, mirror(mirrors, git), git.token_file.clone())) as _;
         let runner: Option<Arc<dyn Runner>> = match runner {
             RunnerOptions::Worker => None,
             RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
+            RunnerOptions::GithubActions(options) => {
+                check_secret_file(setting("runner: token_file"), &options.token_file)?;
+                Some(Arc::new(GithubActions::new(options.clone(), Arc::new(Tcp), self.https(), Arc::new(system_time))))
+            }
         };
-        queues.push(QueueSetup::new(settings.clone(), Arc::clone(sources.entry(git).or_insert_with(open)), runner));
+        let open =
+            || Arc::new(Git::new(&git.location, self.mirrors.join(mirror_name(git)), git.token_file.clone())) as _;
+        let source = self.repositories.entry(git.clone()).or_insert_with(open);
+        Ok(QueueSetup::new(settings.clone(), Arc::clone(source), runner))
     }
-    Ok(queues)
+
+    fn webhook(&self, options: &WebhookOptions) -> Result<Arc<Webhook>, StartError> {
+        check_secret_file(format!("webhook {:?}: secret_file", options.name.as_str()), &options.secret_file)?;
+        Ok(Arc::new(Webhook::new(options.clone(), Arc::new(Tcp), self.https())))
+    }
+
+    fn https(&self) -> Option<Https> {
+        let warn = |error: &String| {
+            tracing::warn!(%error, "runners and webhooks cannot use HTTPS: the system has no usable certificate authorities");
+        };
+        self.https.get_or_init(|| Https::of_the_system().inspect_err(warn).ok()).clone()
+    }
 }
 
 /// The name does not depend on the queues, so a mirror is kept when they are renamed.
-fn mirror(mirrors: &Path, git: &GitOptions) -> PathBuf {
+fn mirror_name(git: &GitOptions) -> String {
     let token_file = git.token_file.as_deref().map(Path::as_os_str).unwrap_or_default();
     let digest = blake3::hash(&[git.location.as_bytes(), token_file.as_encoded_bytes()].join(&0));
-    mirrors.join(format!("{}.git", &digest.to_hex()[..32]))
+    format!("{}.git", &digest.to_hex()[..32])
 }
 
 /// The file is read again at each use. Without this check, a mistake would show only when this node becomes the leader.
 fn check_secret_file(setting: String, path: &Path) -> Result<(), StartError> {
-    let source = match fs::read_to_string(path) {
-        Ok(secret) if !secret.trim().is_empty() => return Ok(()),
-        Ok(_) => io::Error::other("it is empty"),
-        Err(error) => error,
-    };
-    Err(StartError::SecretFile { setting, source })
+    Secret::read(path).map(drop).map_err(|source| StartError::SecretFile { setting, source })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Sources;
+
+    async fn real(validation: &str) -> Result<ValidationSetup, StartError> {
+        let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n[validation]\n{validation}")));
+        ValidationSetup::real(&Config::load(&Sources { file, ..Sources::default() }).unwrap()).await
+    }
+
+    #[tokio::test]
+    async fn queues_share_a_repository_if_location_and_token_file_are_equal() {
+        let token = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&token, "token\n").unwrap();
+        let with_token = format!("{{ name = 'd', git = 'x', git_token_file = '{}' }}", token.path().display());
+        let plain = "{ name = 'a', git = 'x' }, { name = 'b', git = 'x' }, { name = 'c', git = 'y' }";
+        let queues = real(&format!("queues = [{plain}, {with_token}]")).await.unwrap().queues;
+        assert_eq!([1, 2, 3].map(|other| Arc::ptr_eq(&queues[0].source, &queues[other].source)), [true, false, false]);
+    }
+
+    #[tokio::test]
+    async fn a_missing_secret_file_stops_the_start() {
+        let runner = "runner = { github_actions = 'a/b', workflow = 'c.yml', token_file = 'hush' }";
+        for (validation, setting) in [
+            ("queues = [{ name = 'a', git = 'x', git_token_file = 'hush' }]", "queue \"a\": git_token_file"),
+            (&format!("queues = [{{ name = 'a', git = 'x', {runner} }}]"), "queue \"a\": runner: token_file"),
+            (
+                "webhooks = [{ name = 'a', url = 'https://a.example', secret_file = 'hush' }]",
+                "webhook \"a\": secret_file",
+            ),
+        ] {
+            let error = real(validation).await.unwrap_err().to_string();
+            assert!(error.contains(setting) && !error.contains("hush"), "{error}");
+        }
+    }
 }

@@ -9,14 +9,6 @@ use plimsoll_scm::Repository;
 
 use super::runner::Runner;
 
-/// Post-merge validation at one node. All nodes of a cluster need the same queues.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct ValidationSetup {
-    /// The queues.
-    pub queues: Vec<QueueSetup>,
-}
-
 /// A queue with its repository and its runner.
 #[derive(Debug, Clone)]
 #[non_exhaustive]

@@ -19,6 +19,19 @@ pub(super) const SETTINGS: &[Setting] = &[
         },
     },
     Setting {
+        key: "grpc_listen",
+        value: "IP:PORT",
+        default: "",
+        meaning: "The address for gRPC clients of post-merge validation. Without this setting the node serves no gRPC. Port 0 picks any \
+                  free port, which the log shows. Clients connect over TLS if `https_cert` is set. At most 256 connections are served \
+                  at once, in addition to `connections_max`.",
+        has_flag: true,
+        set: |config, text| {
+            config.validation.grpc_listen = Some(text.parse().map_err(|_| "must be <IP address>:<port>".to_owned())?);
+            Ok(())
+        },
+    },
+    Setting {
         key: "https_cert",
         value: "FILE",
         default: "",

@@ -1,12 +1,14 @@
 //! Finds entries that are valid by themselves, but contradict each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::validation::leader::webhooks::WebhookOptions;
 use crate::validation::options::QueueOptions;
 
-pub(super) fn check_queues(queues: &[QueueOptions]) -> Result<(), String> {
+pub(super) fn check(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), String> {
     check_names(queues)?;
-    check_promotions(queues)
+    check_promotions(queues)?;
+    check_webhooks(queues, webhooks)
 }
 
 fn check_names(queues: &[QueueOptions]) -> Result<(), String> {
@@ -46,6 +48,26 @@ fn check_promotions(queues: &[QueueOptions]) -> Result<(), String> {
                     "queue {name:?}: promote: must not be {promoted}, which the queue {other:?} {uses}"
                 ));
             }
+        }
+    }
+    Ok(())
+}
+
+/// With a misspelt filter, a webhook would silently get no events.
+fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), String> {
+    let mut names = BTreeSet::new();
+    for webhook in webhooks {
+        let name = webhook.name.as_str();
+        if !names.insert(name) {
+            return Err(format!("webhook {name:?}: name: must be unique"));
+        }
+        let covered = queues.iter().filter(|queue| webhook.covers(&queue.settings));
+        let covered: BTreeSet<_> = covered.map(|queue| &queue.settings.name).collect();
+        if let Some(unknown) = webhook.queues.iter().flatten().find(|queue| !covered.contains(queue)) {
+            return Err(format!("webhook {name:?}: queues: must name queues of its tenant, and {unknown} is not one"));
+        }
+        if webhook.tenant.is_some() && covered.is_empty() {
+            return Err(format!("webhook {name:?}: tenant: must have a queue"));
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! The rules for the locations of repositories and the names of refs. Both become arguments of git.
+//! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
 /// Git stores a ref as a file, and file names have this limit.
 const REF_BYTES_MAX: usize = 255;
@@ -14,27 +14,42 @@ pub(super) fn location(text: &str) -> Result<String, String> {
     if text.starts_with('-') {
         return Err("must not begin with -".to_owned());
     }
-    if has_password(text) {
-        return Err("must not contain a password: put it into a file, and set git_token_file".to_owned());
+    if has_credentials(text) {
+        return Err(
+            "must not contain credentials: put the password or token into a file, and set git_token_file".to_owned()
+        );
     }
     Ok(text.to_owned())
 }
 
-/// The search does not end at the first slash, because a pasted password may have one.
-fn has_password(location: &str) -> bool {
-    let user = location.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@'));
-    user.is_some_and(|(user, _)| user.split('/').next().is_some_and(|user| user.contains(':')))
+/// Only ssh may have a user name, because other user names are often tokens.
+fn has_credentials(location: &str) -> bool {
+    let Some((scheme, rest)) = location.split_once("://") else { return false };
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    if let Some((user, _)) = authority.rsplit_once('@') {
+        return scheme != "ssh" || user.contains(':');
+    }
+    // The start of a password that has a slash looks like an invalid port.
+    path.contains('@') && authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err())
 }
 
 /// A repository at a forge.
 pub(super) fn repository(text: &str) -> Result<String, &'static str> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    let is_name =
-        |name: &str| (1..=100).contains(&name.len()) && name.bytes().all(is_allowed) && !matches!(name, "." | "..");
     match text.split_once('/') {
-        Some((owner, name)) if is_name(owner) && is_name(name) => Ok(text.to_owned()),
+        Some((owner, name)) if is_url_segment(owner) && is_url_segment(name) => Ok(text.to_owned()),
         _ => Err("must be <owner>/<name>"),
     }
+}
+
+pub(super) fn workflow(text: &str) -> Result<String, &'static str> {
+    is_url_segment(text)
+        .then(|| text.to_owned())
+        .ok_or("must be a file name without its folder, such as trunk.yml, or an id")
+}
+
+fn is_url_segment(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    (1..=255).contains(&name.len()) && name.bytes().all(is_allowed) && !matches!(name, "." | "..")
 }
 
 pub(super) fn branch(text: &str) -> Result<String, String> {

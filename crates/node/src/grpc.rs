@@ -1,0 +1,30 @@
+//! Stovepipe's gRPC API for post-merge validation, on a listener of its own.
+//!
+//! It is a second view of the queues that the HTTP API serves, with the same API tokens, rate limits and consistency of reads.
+//!
+//! - [`server`] accepts and serves connections, and [`router`] hands each call to its service.
+//! - [`service`] has the handlers. They use [`history`] and [`listing`], and [`status`] for errors.
+
+mod history;
+mod listing;
+mod router;
+pub(crate) mod server;
+mod service;
+mod status;
+#[cfg(test)]
+mod tests;
+
+/// The code that `build.rs` generates from `proto/stovepipe.proto`.
+#[expect(
+    unreachable_pub,
+    unused_qualifications,
+    clippy::allow_attributes_without_reason,
+    clippy::pedantic,
+    reason = "it is generated"
+)]
+mod proto {
+    tonic::include_proto!("uber.submitqueue.stovepipe");
+
+    /// The schema, for reflection.
+    pub(super) const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");
+}

@@ -1,0 +1,89 @@
+//! Lists the requests that were accepted within a time window, in pages.
+//!
+//! Requests are numbered without gaps, and their times never decrease, so a binary search turns the window into a range of numbers. Pages
+//! go down from there: a request that arrives after the first page is on no later one.
+
+use std::ops::Range;
+
+use plimsoll_domain::ledger::validation::RequestNumber;
+use plimsoll_store::ledger::LedgerError;
+use tonic::Status;
+
+use super::history::{millis, summary};
+use super::proto::{ListRequest, ListResponse};
+use super::status::invalid;
+use crate::validation::QueueSettings;
+use crate::validation::queue_handle::LocalState;
+
+/// Stovepipe's page sizes.
+const PAGE_SIZE_DEFAULT: u64 = 50;
+const PAGE_SIZE_MAX: u64 = 200;
+
+/// The checked arguments of `List`.
+pub(super) struct Listing<'a> {
+    queue: &'a QueueSettings,
+    accepted_ms: Range<i64>,
+    page_size: u64,
+    /// The last request of the previous page.
+    before: Option<RequestNumber>,
+}
+
+impl<'a> Listing<'a> {
+    pub(super) fn parse(queue: &'a QueueSettings, call: &ListRequest) -> Result<Self, Status> {
+        let accepted_ms = call.accepted_at_or_after_ms.unwrap_or(0)..call.accepted_before_ms.unwrap_or(i64::MAX);
+        if accepted_ms.is_empty() {
+            return Err(invalid("accepted_at_or_after_ms", "must be less than accepted_before_ms"));
+        }
+        let page_size = match u64::try_from(call.page_size) {
+            Ok(0) => PAGE_SIZE_DEFAULT,
+            Ok(size @ 1..=PAGE_SIZE_MAX) => size,
+            _ => return Err(invalid("page_size", format_args!("must be 0 to {PAGE_SIZE_MAX}"))),
+        };
+        let before = call.page_token.split_once('-').and_then(|(number, _)| RequestNumber::parse(number));
+        let listing = Self { queue, accepted_ms, page_size, before };
+        if call.page_token != before.map(|number| listing.token(number)).unwrap_or_default() {
+            return Err(invalid("page_token", "must be the next_page_token of a call with the same queue and times"));
+        }
+        Ok(listing)
+    }
+
+    /// `None` if this replica does not have the previous page yet, and so would skip requests.
+    pub(super) fn page(&self, state: &LocalState<'_>) -> Result<Option<ListResponse>, LedgerError> {
+        let latest = state.queue()?.unwrap_or_default().latest_request;
+        let end = match self.before {
+            Some(before) if before > latest => return Ok(None),
+            Some(before) => before.number(),
+            None => first_accepted_from(state, 1..latest.next().number(), self.accepted_ms.end)?,
+        };
+        let window_start = first_accepted_from(state, 1..end, self.accepted_ms.start)?;
+        let start = end.saturating_sub(self.page_size).max(window_start);
+        let mut page = ListResponse::default();
+        for number in (start..end).rev() {
+            page.requests.push(summary(state.name, &state.known_request(RequestNumber::new(number))?));
+        }
+        if start > window_start {
+            page.next_page_token = self.token(RequestNumber::new(start));
+        }
+        Ok(Some(page))
+    }
+
+    /// The checksum ties a token to its selection. It needs no key: a forged token selects only requests that its sender may read.
+    fn token(&self, last: RequestNumber) -> String {
+        let (QueueSettings { tenant, name, .. }, Range { start, end }) = (self.queue, &self.accepted_ms);
+        let checksum = blake3::hash(format!("{tenant}\n{name}\n{start}\n{end}\n{last}").as_bytes());
+        format!("{last}-{}", &checksum.to_hex()[..16])
+    }
+}
+
+/// The first of `numbers` that was accepted at or after a time, or else their end.
+fn first_accepted_from(state: &LocalState<'_>, mut numbers: Range<u64>, time_ms: i64) -> Result<u64, LedgerError> {
+    while !numbers.is_empty() {
+        let middle = numbers.start.midpoint(numbers.end);
+        if millis(state.known_request(RequestNumber::new(middle))?.accepted_at) < time_ms {
+            numbers.start = middle + 1;
+        } else {
+            numbers.end = middle;
+        }
+    }
+    Ok(numbers.start)
+}

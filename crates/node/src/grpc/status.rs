@@ -1,0 +1,57 @@
+//! Maps errors to gRPC's status codes, by way of the problems of the HTTP API.
+
+use std::fmt::Display;
+
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_wire::problem::Kind;
+use tonic::{Code, Status};
+
+use crate::http::error::ApiError;
+
+/// The status for any error that the HTTP API knows.
+pub(super) fn status(error: impl Into<ApiError>) -> Status {
+    let problem = error.into().problem;
+    let code = match (problem.known_kind(), problem.status) {
+        // The problem would ask for an idempotency key, which `Ingest` does not need.
+        (Some(Kind::OutcomeUnknown), _) => {
+            return Status::unavailable(format!("{}: repeat the call", SubmitError::OutcomeUnknown));
+        }
+        (Some(Kind::BranchNotFound | Kind::CannotForce), _) | (_, 400 | 422) => Code::InvalidArgument,
+        (_, 401) => Code::Unauthenticated,
+        (_, 403) => Code::PermissionDenied,
+        (_, 429 | 507) => Code::ResourceExhausted,
+        (_, 502..=504) => Code::Unavailable,
+        _ => Code::Internal,
+    };
+    Status::new(code, problem.detail)
+}
+
+/// A field breaks a rule, such as "must not be empty".
+pub(super) fn invalid(field: &str, rule: impl Display) -> Status {
+    Status::invalid_argument(format!("{field} {rule}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use plimsoll_cluster::consensus::LedgerState;
+    use plimsoll_domain::ledger::Refusal;
+
+    use super::*;
+    use crate::validation::error::QueueError;
+
+    #[test]
+    fn errors_that_a_retry_may_overcome_are_unavailable() {
+        let of_ledger = [
+            SubmitError::NoMajority,
+            SubmitError::OutcomeUnknown,
+            SubmitError::UpgradeNeeded,
+            SubmitError::Unreadable,
+            SubmitError::Unavailable(LedgerState::None),
+            SubmitError::Refused(Refusal::HeadMoved),
+        ];
+        for error in of_ledger.map(QueueError::from).into_iter().chain([QueueError::StillFetching]) {
+            let status = status(error);
+            assert_eq!(status.code(), Code::Unavailable, "{status}");
+        }
+    }
+}

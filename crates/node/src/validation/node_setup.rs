@@ -1,0 +1,30 @@
+//! Everything that a node needs for validation.
+
+use std::fmt;
+use std::sync::Arc;
+
+use plimsoll_cluster::net::Listener;
+
+use super::leader::webhooks::Webhook;
+use super::setup::QueueSetup;
+
+/// Post-merge validation at one node. All nodes of a cluster need the same queues.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct ValidationSetup {
+    /// The queues.
+    pub queues: Vec<QueueSetup>,
+    pub(crate) webhooks: Vec<Arc<Webhook>>,
+    /// The listener of the gRPC API, without TLS.
+    pub(crate) grpc: Option<Box<dyn Listener>>,
+}
+
+impl fmt::Debug for ValidationSetup {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("ValidationSetup")
+            .field("queues", &self.queues)
+            .field("webhooks", &self.webhooks)
+            .finish_non_exhaustive()
+    }
+}
