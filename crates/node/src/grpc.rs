@@ -18,6 +18,7 @@ mod tests;
 #[expect(
     unreachable_pub,
     unused_qualifications,
+    clippy::allow_attributes,
     clippy::allow_attributes_without_reason,
     clippy::pedantic,
     reason = "it is generated"
