@@ -62,14 +62,18 @@ Examples:
 
   Push a build in CI, and pull it in another region:
     $ plimsoll push dist --name site --producer ci --subject acme/web@4f1c2e9
-    $ plimsoll pull blake3:013c… site";
+    $ plimsoll pull blake3:013c… site
+
+  Build each new head of a branch, and wait until a commit is safe to deploy:
+    $ plimsoll validation worker web/main -- ./ci/test.sh
+    $ plimsoll validation wait web/main --until-green 4f1c2e9 --timeout 30m";
 
 fn long_help() -> String {
     format!("{EXAMPLES}\n\n{}", exit::TABLE)
 }
 
 /// The options of every command.
-#[derive(Args)]
+#[derive(Clone, Args)]
 pub(crate) struct Global {
     /// The URL of a node, or of up to 16 nodes of one cluster, separated by commas or each with its own --url.
     #[arg(long, global = true, env = "PLIMSOLL_URL", default_value = "http://127.0.0.1:7171", value_name = "URL")]

@@ -11,6 +11,7 @@ mod post;
 mod read;
 #[cfg(test)]
 mod tests;
+pub(crate) mod validation;
 mod watch;
 
 use std::fs::{self, File};
@@ -22,15 +23,16 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap_complete::Shell;
 use encoding_rs_io::DecodeReaderBytesBuilder;
-use plimsoll_client::{Client, RetryPolicy};
+use plimsoll_client::{Client, ConfigError, RetryPolicy};
 use serde_json::json;
 
+use self::validation::ValidationCommand;
 use crate::arguments::{Arguments, Command, DataCommand, Global, command};
 use crate::bench;
 use crate::dev;
 use crate::failure::Failure;
 use crate::import;
-use crate::printer::Printer;
+use crate::printer::{Notices, Printer};
 use crate::{export, migrate, serve, tls};
 
 /// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
@@ -41,6 +43,9 @@ const PATIENCE: RetryPolicy = RetryPolicy {
     budget: Duration::from_mins(1),
     attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
 };
+
+/// The timeout of one request of `validation wait`, whose `--timeout` is that of the whole wait.
+const WAIT_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a command.
 pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Failure> {
@@ -57,17 +62,22 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Data(command) => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.context("cannot start the runtime")?.block_on(async {
-                let client = global.client(patience(command), printer.notices())?;
+                let client = client_for(command, global, printer.notices())?;
                 ask(&client, command, global, printer).await
             })
         }
     }
 }
 
-const fn patience(command: &DataCommand) -> RetryPolicy {
+fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, ConfigError> {
     match command {
-        DataCommand::Import(_) => import::RETRY,
-        _ => PATIENCE,
+        DataCommand::Import(_) => global.client(import::RETRY, notices),
+        // These two outlast an outage with retries of their own.
+        DataCommand::Validation(ValidationCommand::Worker(_)) => global.client(RetryPolicy::never(), notices),
+        DataCommand::Validation(ValidationCommand::Wait(_)) => {
+            Global { timeout: WAIT_CHECK_TIMEOUT, ..global.clone() }.client(RetryPolicy::never(), notices)
+        }
+        _ => global.client(PATIENCE, notices),
     }
 }
 
@@ -92,6 +102,7 @@ pub(crate) async fn ask(
             delete(client, artifact_id, if_match.as_deref(), printer).await
         }
         DataCommand::Directive(command) => directive::run(client, command, printer).await,
+        DataCommand::Validation(command) => validation::run(client, command, printer).await,
         DataCommand::Push(arguments) => package::push(client, arguments, printer).await,
         DataCommand::Pull { package, folder } => package::pull(client, package, folder, printer).await,
         DataCommand::Packages(arguments) => package::list(client, arguments, printer).await,

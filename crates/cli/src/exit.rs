@@ -30,7 +30,7 @@ Exit codes:
   1  failed in another way
   2  usage, configuration or API token
   3  temporary failure: the same command may succeed later
-  4  conflict with data on the node
+  4  conflict with data on the node, or a red commit
   5  not found, or rejected";
 
 impl From<Exit> for ExitCode {
@@ -89,6 +89,10 @@ mod tests {
                 | Kind::OtherOffset
                 | Kind::UploadEnded
                 | Kind::OtherVersion
+                | Kind::LeaseLost
+                | Kind::OtherRunner
+                | Kind::CannotForce
+                | Kind::BranchNotFound
                 | Kind::ProjectionMoved => Exit::Conflict,
                 Kind::SlowBody
                 | Kind::RateLimited
@@ -108,6 +112,7 @@ mod tests {
                 | Kind::StorageFailed
                 | Kind::NotYetReplicated
                 | Kind::DiskFull
+                | Kind::SourceUnavailable
                 | Kind::UnderReplicated => Exit::Transient,
                 _ => Exit::Refused,
             };

@@ -43,6 +43,16 @@ pub(crate) enum Failure {
         /// What.
         detail: String,
     },
+    /// The commit that a script waits for is red.
+    Red {
+        /// Why.
+        detail: String,
+    },
+    /// The commit that a script waits for has not become green in time.
+    NotGreen {
+        /// Why.
+        detail: String,
+    },
     /// Some lines of an import were refused, as was reported already.
     Lines(Exit),
     /// A server to measure cannot be reached, or stopped answering.
@@ -95,7 +105,8 @@ impl Failure {
             Self::Input(problem) => Exit::of_problem(problem),
             Self::Missing { .. } | Self::Refused { .. } => Exit::Refused,
             Self::Lines(exit) => *exit,
-            Self::Passing { .. } | Self::Unreachable(_) => Exit::Transient,
+            Self::Red { .. } => Exit::Conflict,
+            Self::Passing { .. } | Self::NotGreen { .. } | Self::Unreachable(_) => Exit::Transient,
             Self::ClosedPipe => Exit::Done,
             Self::Other(_) => Exit::Other,
         }
@@ -127,11 +138,24 @@ impl Failure {
             Self::Config { detail } => format!("{detail}\n  See: plimsoll --help"),
             Self::Input(problem) => format!("{}\n  problem: {}", problem.detail, problem.kind),
             Self::Passing { detail } => format!("{detail}\n  This can be temporary: try again."),
-            Self::Missing { detail } | Self::Refused { detail } => detail.clone(),
+            Self::Missing { detail } | Self::Refused { detail } | Self::Red { detail } | Self::NotGreen { detail } => {
+                detail.clone()
+            }
             Self::Unreachable(unreachable) => unreachable.to_string(),
             Self::Lines(_) | Self::ClosedPipe => return None,
             Self::Other(error) => format!("{error:#}"),
         })
+    }
+
+    /// One line without advice, for a command that goes on.
+    pub(crate) fn summary(&self) -> String {
+        match self {
+            Self::Request { tried, error, .. } => {
+                let node = error.url().map(|url| format!(" at {url}")).unwrap_or_default();
+                format!("cannot {tried}{node}: {}", source_chain(error.cause()))
+            }
+            _ => self.text().unwrap_or_default().lines().take(1).collect(),
+        }
     }
 
     /// What to tell a program: a problem document. Problems that are the client's own have no status.
@@ -157,6 +181,8 @@ impl Failure {
             Self::Passing { detail } => own("not-now", "The command cannot run at the moment", detail.clone()),
             Self::Input(problem) => json!(problem),
             Self::Refused { detail } => own("refused", "The command was rejected as unsafe", detail.clone()),
+            Self::Red { detail } => own("red", "The commit is red", detail.clone()),
+            Self::NotGreen { detail } => own("not-green", "The commit has not become green in time", detail.clone()),
             Self::Missing { detail } => own("missing", "Not found", detail.clone()),
             Self::Unreachable(unreachable) => own("unreachable", UNREACHABLE, unreachable.to_string()),
             Self::Lines(_) | Self::ClosedPipe => return None,

@@ -16,7 +16,7 @@ use indicatif::ProgressBar;
 use plimsoll_client::{Retry, Switch, SwitchReason};
 use serde::Serialize;
 
-pub(crate) use self::lines::{Lines, one_line};
+pub(crate) use self::lines::{Lines, one_line, shell_word};
 use self::lines::{plain, plain_json};
 use crate::failure::Failure;
 
@@ -47,6 +47,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub(crate) struct Notices {
     format: Format,
+    is_terminal: bool,
     stream: Arc<Mutex<Remarks>>,
 }
 
@@ -76,6 +77,16 @@ impl Notices {
         }
     }
 
+    /// Passes on a piece of another program's output: as it is for files, and without control characters for a terminal.
+    pub(crate) fn echo(&self, output: &str) {
+        let text = match self.format {
+            Format::Json => plain_json(&format!("{}\n", serde_json::json!({"output": output}))),
+            Format::Text if self.is_terminal => plain(output),
+            Format::Text => output.to_owned(),
+        };
+        self.remarks(|remarks| drop(remarks.stream.write_all(text.as_bytes())));
+    }
+
     fn remarks<Told>(&self, tell: impl FnOnce(&mut Remarks) -> Told) -> Told {
         tell(&mut self.stream.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -102,13 +113,15 @@ impl Notices {
 impl Printer {
     /// A printer to the process's standard streams.
     pub(crate) fn standard(format: Format) -> Self {
-        let is_terminal = io::stdout().is_terminal();
-        Self { is_terminal, ..Self::new(format, BufWriter::new(io::stdout()), io::stderr()) }
+        let mut printer = Self::new(format, BufWriter::new(io::stdout()), io::stderr());
+        printer.is_terminal = io::stdout().is_terminal();
+        printer.notices.is_terminal = io::stderr().is_terminal();
+        printer
     }
 
     pub(crate) fn new(format: Format, answers: impl Write + 'static, remarks: impl Write + Send + 'static) -> Self {
         let remarks = Remarks { stream: Box::new(remarks), bar: None, waits: BTreeSet::new() };
-        let notices = Notices { format, stream: Arc::new(Mutex::new(remarks)) };
+        let notices = Notices { format, is_terminal: false, stream: Arc::new(Mutex::new(remarks)) };
         Self { is_terminal: false, answers: Box::new(answers), notices }
     }
 

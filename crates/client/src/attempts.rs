@@ -9,6 +9,7 @@ use crate::attempt_order::{AttemptOrder, Next, Reach, Situation};
 use crate::call::{Shared, pause};
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Cause, Error, Failure, Outcome};
+use crate::retry::RetryPolicy;
 
 /// Which failed attempts may be followed by another, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,12 +32,21 @@ pub(crate) struct Attempts {
     outcome: Outcome,
     attempt_order: AttemptOrder,
     is_pinned: bool,
+    /// Replaces the client's retry policy.
+    pub(crate) policy: Option<RetryPolicy>,
 }
 
 impl Attempts {
     pub(crate) fn begin() -> Self {
         let attempt_order = AttemptOrder::default();
-        Self { began: Instant::now(), failed: 0, outcome: Outcome::NotApplied, attempt_order, is_pinned: false }
+        Self {
+            began: Instant::now(),
+            failed: 0,
+            outcome: Outcome::NotApplied,
+            attempt_order,
+            is_pinned: false,
+            policy: None,
+        }
     }
 
     /// For a request that must stay at one endpoint.
@@ -79,7 +89,7 @@ impl Attempts {
         let Some(reach) = reach else { return Next::GiveUp };
         let situation = Situation {
             order: &shared.pool.order(),
-            policy: shared.retry,
+            policy: self.policy.unwrap_or(shared.retry),
             now: Instant::now(),
             elapsed: self.elapsed(),
             draw: shared.jitter.draw(),

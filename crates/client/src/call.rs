@@ -52,6 +52,10 @@ pub(crate) struct Call {
     pub(crate) wait: Duration,
     /// How long the node may take for it without being asked to wait, on top of the timeout.
     pub(crate) takes: Duration,
+    /// Shortens the client's timeout.
+    pub(crate) timeout_max: Duration,
+    /// Replaces the client's retry policy.
+    pub(crate) retry: Option<RetryPolicy>,
     pub(crate) answer_bytes_max: usize,
     pub(crate) repeat: Repeat,
     /// A status that is an answer here, although it is an error elsewhere.
@@ -74,6 +78,8 @@ impl Call {
             body: Bytes::new(),
             wait: Duration::ZERO,
             takes: Duration::ZERO,
+            timeout_max: Duration::MAX,
+            retry: None,
             answer_bytes_max: ANSWER_BYTES_MAX,
             repeat: Repeat::Read,
             also_success: None,
@@ -157,6 +163,7 @@ impl Client {
             Some(only) => (only, Attempts::begin_pinned()),
             None => (shared.pool.pick().await, Attempts::begin()),
         };
+        attempts.policy = call.retry;
         loop {
             let failure = match self.attempt(at, call, &attempts).await {
                 Ok(answer) => {
@@ -210,7 +217,7 @@ impl Client {
     }
 
     async fn exchange_once(&self, at: EndpointIndex, call: &Call, wait: Duration) -> Result<Answer, Failure> {
-        let after = self.shared.timeout.saturating_add(wait).saturating_add(call.takes);
+        let after = self.shared.timeout.min(call.timeout_max).saturating_add(wait).saturating_add(call.takes);
         let exchange = async {
             let mut headers = call.headers.clone();
             let body = if call.body.is_empty() { empty_body() } else { whole_body(call.body.clone()) };

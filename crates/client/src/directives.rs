@@ -16,6 +16,7 @@ use crate::call::{Call, Client, no_content};
 use crate::endpoint::{push_query, push_segment};
 use crate::error::Error;
 use crate::projections::PageQuery;
+use crate::unique_id;
 
 /// How recent the data from the ledger has to be.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -183,10 +184,8 @@ impl Client {
 
     /// Adds a random idempotency key and the precondition to a write.
     pub(crate) fn with_idempotency_key(&self, mut call: Call, precondition: VersionPrecondition) -> Call {
-        let jitter = &self.shared().jitter;
-        let key = format!("{:016x}{:016x}", jitter.draw(), jitter.draw());
-        let value = |text: &str| HeaderValue::try_from(text).expect("hex digits and quotes are visible ASCII");
-        call.headers.insert(HeaderName::from_static("idempotency-key"), value(&key));
+        let value = |text: &str| HeaderValue::try_from(text).expect("UUIDs, numbers and quotes are visible ASCII");
+        call.headers.insert(HeaderName::from_static("idempotency-key"), value(&unique_id::draw()));
         match precondition {
             VersionPrecondition::NotReplaced => {}
             VersionPrecondition::Absent => drop(call.headers.insert(IF_NONE_MATCH, value("*"))),

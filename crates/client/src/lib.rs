@@ -21,7 +21,8 @@
 //!
 //! Requests about the cluster go to the node that the client uses at the moment: see [`Client::cluster`].
 //!
-//! For simulations, time comes from tokio, randomness from a seed, and connections from a [`Connect`].
+//! For simulations, time comes from tokio, jitter from a seed, and connections from a [`Connect`]. Idempotency keys are
+//! UUIDs of version 7 from the clock and the randomness of the system; no decision of the client depends on them.
 //!
 //! The client does not follow redirects, does not store cookies, and does not discover nodes by itself.
 //!
@@ -62,7 +63,9 @@ pub mod sse;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod unique_id;
 mod uploads;
+mod validation;
 
 pub use batch::{BATCH_LINES_MAX, BatchFailure};
 pub use builder::Builder;
@@ -79,6 +82,7 @@ pub use plimsoll_domain::ledger::Digest;
 pub use plimsoll_domain::ledger::packages::{
     LINK_TARGET_BYTES_MAX, PathRule, RelativePath, SYMBOLIC_LINK, Texts, TextsRule, link_target,
 };
+pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
 // For the load generator of the command line; not part of the API.
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
@@ -89,3 +93,4 @@ pub use projections::{CursorQuery, CursorState, PageQuery};
 pub use recent_writes::Written;
 pub use retry::{Retry, RetryPolicy};
 pub use uploads::LargeFile;
+pub use validation::draw_lease_secret;

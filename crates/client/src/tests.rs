@@ -7,6 +7,7 @@ mod feed;
 mod node;
 mod packages;
 mod session;
+mod validation;
 mod world;
 
 use std::num::NonZeroU32;

@@ -10,6 +10,7 @@ use crate::commands::directive::DirectiveCommand;
 use crate::commands::ledger::{EventsArguments, LedgerCommand};
 use crate::commands::mirror::MirrorArguments;
 use crate::commands::package::{ManifestArguments, PackagesArguments, PushArguments};
+use crate::commands::validation::ValidationCommand;
 
 /// A command that sends requests to a node.
 #[derive(Debug, Subcommand)]
@@ -140,6 +141,12 @@ Examples:
     /// When a pull request is opened for a directive, its text of that moment is saved as a revision.
     #[command(subcommand)]
     Directive(DirectiveCommand),
+    /// Validate a branch after each merge, and find its last green commit
+    ///
+    /// A queue is a branch that is validated, as set in the configuration file of the nodes. A request is the validation of one commit, and
+    /// an attempt is one build for it.
+    #[command(subcommand)]
+    Validation(ValidationCommand),
     /// Push a folder as a package
     ///
     /// Only files that are not stored yet are uploaded. The command prints the id of the package and the digest of its manifest, which

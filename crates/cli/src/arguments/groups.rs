@@ -15,6 +15,7 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Statuses", &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "import", "mirror"]),
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),
+    ("Validation", &["validation"]),
     ("Run a node", &["serve", "tls", "migrate", "export"]),
     ("Cluster", &["status", "members", "leave", "forget", "ledger", "events"]),
     ("More", &["bench", "completions", "man"]),

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::node_control::NodeControl;
 use super::nodes::{SECRET, Site};
 use crate::failure::Failure;
-use crate::printer::{Lines, Printer};
+use crate::printer::{Lines, Printer, shell_word};
 
 /// 848 transitions of a real repository's pull requests, in time order.
 const TRACE: &str = include_str!("../../data/submitqueue.ndjson");
@@ -232,8 +232,7 @@ impl<'a> Stage<'a> {
 fn program(called: Option<String>, path: Option<PathBuf>) -> String {
     let called = called.unwrap_or_else(|| "plimsoll".to_owned());
     let path = path.filter(|_| called.contains('/')).map_or(called, |path| path.display().to_string());
-    let is_plain = path.chars().all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
-    if is_plain { path } else { format!("'{}'", path.replace('\'', r"'\''")) }
+    shell_word(&path)
 }
 
 /// What a node says of the artifact.

@@ -1,0 +1,195 @@
+//! One attempt at a worker: checkout, build and report, with heartbeats throughout.
+
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use plimsoll_client::wire::http::v1::{Assignment, FinishAttempt, ValidationRequest};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{AttemptOutcome, CommitId, Error};
+use plimsoll_scm::Checkout;
+use serde_json::json;
+use tokio::process::Command;
+use tokio::time::sleep;
+
+use super::heartbeat::Heartbeat;
+use super::output::{CHUNK_BYTES_MAX, KEPT_BYTES_MAX, Output};
+use super::process_group::ProcessGroup;
+use super::{Worker, outage};
+use crate::commands::validation::arguments::WorkerArguments;
+use crate::commands::validation::short;
+use crate::failure::Failure;
+
+/// A service manager signals the build and the worker one after the other, and a build that handles the signal may exit with any code.
+/// So an exit counts only if the worker is not told to stop within this time.
+const SHUTDOWN_LAG: Duration = Duration::from_millis(100);
+
+/// The same after a signal has ended the build, which makes a shutdown likely.
+const SHUTDOWN_LAG_AFTER_SIGNAL: Duration = Duration::from_secs(2);
+
+/// An attempt that the worker has the lease on.
+pub(super) struct Attempt<'a, 'worker> {
+    worker: &'a mut Worker<'worker>,
+    assignment: &'a Assignment,
+    secret: &'a str,
+    output: Output,
+    heartbeat: Heartbeat<'a>,
+}
+
+/// How an attempt has ended.
+pub(super) struct Ending {
+    pub(super) outcome: AttemptOutcome,
+    pub(super) detail: String,
+}
+
+impl<'a, 'worker> Attempt<'a, 'worker> {
+    pub(super) fn new(worker: &'a mut Worker<'worker>, assignment: &'a Assignment, secret: &'a str) -> Self {
+        let output = Output::default();
+        let heartbeat = Heartbeat::new(worker.client, assignment, secret, output.clone());
+        Self { worker, assignment, secret, output, heartbeat }
+    }
+
+    /// Returns when the nodes have the outcome.
+    pub(super) async fn run(mut self) -> Result<Ending, Failure> {
+        let Assignment { queue, request, attempt, head, .. } = self.assignment;
+        let name = format!("{} (request {request}, attempt {attempt})", short(head));
+        self.worker.printer.remark(format!("plimsoll: building {name}"));
+        let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
+        let state = self.report(&ending, &format!("report the outcome of {name}")).await?.state;
+        let (outcome, detail) = (ending.outcome.name(), &ending.detail);
+        let value = json!({
+            "queue": queue, "request": request, "attempt": attempt, "commit": head, "outcome": outcome, "detail": detail,
+            "request_state": state,
+        });
+        self.worker.printer.answer(&value, || format!("{name} {}: {detail}", outcome.replace('_', " ")))?;
+        self.worker.printer.flush()?;
+        Ok(ending)
+    }
+
+    /// The error is `lease-lost`.
+    async fn build(&mut self) -> Result<Ending, Error> {
+        let checked_out = tokio::select! {
+            biased;
+            // No build starts after a reason to stop it.
+            lost = self.heartbeat.until_lost() => return Err(lost),
+            () = self.worker.shutdown.requested() => return Ok(Ending::returned()),
+            result = check_out(self.worker.arguments, &self.worker.work_tree.path, self.assignment) => result,
+        };
+        let mut group = match checked_out.context("cannot check out the commit").and_then(|()| self.spawn()) {
+            Ok(group) => group,
+            Err(error) => {
+                self.output.push(&format!("plimsoll: {error:#}\n"));
+                return Ok(Ending { outcome: AttemptOutcome::NotStarted, detail: format!("{error:#}") });
+            }
+        };
+        self.heartbeat.announce_start();
+        let ending = self.supervise(&mut group).await;
+        self.heartbeat.during(group.terminate()).await;
+        ending
+    }
+
+    fn spawn(&self) -> anyhow::Result<ProcessGroup> {
+        let (folder, assignment) = (&self.worker.work_tree.path, self.assignment);
+        let (program, arguments) = self.worker.arguments.command.split_first().context("the command is empty")?;
+        // Platforms differ in whether a relative path begins at the old working directory or at the new one.
+        let is_path = program.as_encoded_bytes().contains(&b'/');
+        let mut command = Command::new(if is_path { folder.join(program) } else { program.into() });
+        command
+            .args(arguments)
+            .current_dir(folder)
+            .env("PWD", folder)
+            .env("STOVEPIPE_HEAD_URI", &assignment.head)
+            .env("STOVEPIPE_BASE_URI", assignment.base.as_deref().unwrap_or_default())
+            .env("STOVEPIPE_QUEUE", &assignment.queue)
+            .env("STOVEPIPE_METADATA", json!(assignment.metadata).to_string())
+            .env_remove("PLIMSOLL_TOKEN")
+            .env_remove("PLIMSOLL_TOKENS");
+        let (output, notices) = (self.output.clone(), self.worker.printer.notices());
+        ProcessGroup::spawn(command, move |pipe| output.capture(pipe, |text| notices.echo(text)))
+            .with_context(|| format!("cannot run {}", program.display()))
+    }
+
+    /// Waits until the command exits, or has to be stopped.
+    async fn supervise(&mut self, group: &mut ProcessGroup) -> Result<Ending, Error> {
+        let (shutdown, deadline_s) = (&mut self.worker.shutdown, self.assignment.deadline_s);
+        let exited = tokio::select! {
+            biased;
+            lost = self.heartbeat.until_lost() => return Err(lost),
+            // A shutdown may be the cause of an exit, and a build that has exited is not overdue.
+            () = shutdown.requested() => return Ok(Ending::returned()),
+            exited = group.wait() => exited,
+            () = sleep(Duration::from_secs(deadline_s)) => {
+                return Ok(Ending { outcome: AttemptOutcome::TimedOut, detail: format!("still running after {deadline_s} s") });
+            }
+        };
+        let status = match exited {
+            Ok(status) => status,
+            Err(error) => {
+                return Ok(Ending {
+                    outcome: AttemptOutcome::Lost,
+                    detail: format!("cannot wait for the command: {error}"),
+                });
+            }
+        };
+        // Shells report a signal as 128 plus its number.
+        let lag = if status.code().is_none_or(|code| code > 128) { SHUTDOWN_LAG_AFTER_SIGNAL } else { SHUTDOWN_LAG };
+        let is_shutdown = self.heartbeat.during(shutdown.is_requested_within(lag)).await;
+        Ok(if is_shutdown { Ending::returned() } else { Ending::of_exit(status) })
+    }
+
+    /// Retries for as long as the worker runs: the outcome may have cost hours.
+    async fn report(&mut self, ending: &Ending, tried: &str) -> Result<ValidationRequest, Failure> {
+        let Worker { client, shutdown, printer, .. } = &mut *self.worker;
+        let finish = async |log_bytes| {
+            client.finish_attempt(self.assignment, &ending.report(self.secret, self.output.last(log_bytes))).await
+        };
+        let call = async || match finish(KEPT_BYTES_MAX).await {
+            // A reverse proxy may limit the size of bodies.
+            Err(error) if !error.is_transient() && error.kind() != Some(Kind::LeaseLost) => {
+                finish(CHUNK_BYTES_MAX).await
+            }
+            result => result,
+        };
+        tokio::select! {
+            biased;
+            // A report that has arrived counts.
+            result = self.heartbeat.during(outage::outlast(tried, Duration::MAX, printer, call)) => result.map_err(Failure::request(tried)),
+            () = shutdown.forced() => {
+                Err(Failure::Passing { detail: format!("cannot {tried} before the worker stops: the attempt is repeated when its lease expires") })
+            }
+        }
+    }
+}
+
+async fn check_out(arguments: &WorkerArguments, folder: &Path, assignment: &Assignment) -> anyhow::Result<()> {
+    let head = CommitId::parse(&assignment.head).context("head")?;
+    let base = assignment.base.as_deref().map(CommitId::parse).transpose().context("base")?;
+    let location = arguments.git.as_ref().unwrap_or(&assignment.git);
+    let checkout = Checkout::new(location, folder.to_owned(), arguments.git_token_file.clone());
+    Ok(checkout.update(&format!("refs/heads/{}", assignment.branch), &head, base.as_ref()).await?)
+}
+
+impl Ending {
+    pub(super) fn returned() -> Self {
+        Self { outcome: AttemptOutcome::Returned, detail: "the worker was stopped".to_owned() }
+    }
+
+    fn of_exit(status: ExitStatus) -> Self {
+        let detail = match status.code() {
+            Some(code) => format!("exit code {code}"),
+            None => format!("killed by signal {}", status.signal().unwrap_or_default()),
+        };
+        Self { outcome: if status.success() { AttemptOutcome::Succeeded } else { AttemptOutcome::Failed }, detail }
+    }
+
+    pub(super) fn report(&self, secret: &str, output: String) -> FinishAttempt {
+        FinishAttempt {
+            lease: secret.to_owned(),
+            outcome: self.outcome.name().to_owned(),
+            detail: self.detail.clone(),
+            output,
+        }
+    }
+}

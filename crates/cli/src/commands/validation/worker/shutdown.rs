@@ -1,0 +1,63 @@
+//! The signals that stop a worker: SIGINT, SIGTERM and SIGHUP.
+
+use std::time::Duration;
+use std::{fs, io};
+
+use futures_util::FutureExt as _;
+use futures_util::future::select_all;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::{sleep, timeout};
+
+/// How long a worker that stops tries to report its attempt: enough for a failover, and within the 30 seconds of Kubernetes.
+const REPORT_GRACE: Duration = Duration::from_secs(20);
+
+/// The part of it that a second signal does not cut short: a terminal that closes sends two.
+const REPORT_GRACE_MIN: Duration = Duration::from_secs(2);
+
+/// Remembers whether the worker was told to stop.
+pub(super) struct Shutdown {
+    signals: Vec<Signal>,
+    is_requested: bool,
+}
+
+impl Shutdown {
+    pub(super) fn listen() -> io::Result<Self> {
+        let hangup = (!is_hangup_ignored()).then(SignalKind::hangup);
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hangup);
+        Ok(Self { signals: kinds.map(signal).collect::<Result<_, _>>()?, is_requested: false })
+    }
+
+    /// Waits for the first signal, unless it has come already.
+    pub(super) async fn requested(&mut self) {
+        if !self.is_requested {
+            self.next_signal().await;
+            self.is_requested = true;
+        }
+    }
+
+    pub(super) fn is_requested(&mut self) -> bool {
+        self.requested().now_or_never().is_some()
+    }
+
+    pub(super) async fn is_requested_within(&mut self, time: Duration) -> bool {
+        timeout(time, self.requested()).await.is_ok()
+    }
+
+    /// Waits for the first signal, and then for the end of the grace period or a second signal.
+    pub(super) async fn forced(&mut self) {
+        self.requested().await;
+        sleep(REPORT_GRACE_MIN).await;
+        let _ = timeout(REPORT_GRACE - REPORT_GRACE_MIN, self.next_signal()).await;
+    }
+
+    async fn next_signal(&mut self) {
+        select_all(self.signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
+    }
+}
+
+/// Whether the worker runs under `nohup`, which a handler would undo. Only Linux tells this without unsafe code.
+fn is_hangup_ignored() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & 1 == 1)
+}
