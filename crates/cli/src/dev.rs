@@ -2,6 +2,7 @@
 
 mod node_control;
 mod nodes;
+mod repository;
 mod show;
 
 use std::net::SocketAddr;
@@ -23,8 +24,8 @@ use crate::serve::{Signals, failed, stop};
 use crate::telemetry;
 
 use node_control::{NodeControl, Orders};
-use nodes::Site;
-use show::Stage;
+use repository::Repository;
+use show::{LEDGER_NODES_MIN, Stage};
 
 /// That a node is cut off is part of the show, so what its peers say of it is none of the log.
 const LOG: &str = "warn,plimsoll_cluster=error";
@@ -61,11 +62,17 @@ pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(),
     let shown = runtime.block_on(async {
         let mut signals = Signals::new().context("cannot take signals")?;
         let data = Data::of(arguments)?;
+        let repository = match usize::from(arguments.nodes) {
+            ..LEDGER_NODES_MIN => None,
+            _ => Repository::open(data.folder()).await.map_err(|error| Failure::Config {
+                detail: format!("cannot create a repository in {}: {error:#}", data.name()),
+            })?,
+        };
         let mut running = Vec::new();
-        let result = match nodes::start(arguments, data.folder(), &mut running).await {
+        let result = match nodes::start(arguments, data.folder(), repository.as_ref(), &mut running).await {
             Ok(sites) => {
                 let (control, orders) = NodeControl::new();
-                let show = show_and_stay(sites, &data, control, printer);
+                let show = show_and_stay(Stage::new(sites, control, repository, printer), &data);
                 watch(&mut running, orders, &mut signals, show).await
             }
             Err(failure) => Err(failure),
@@ -151,8 +158,8 @@ async fn stop_all(running: Vec<RunningNode>) -> Result<(), StopError> {
 }
 
 /// Shows the main job; gives back why that failed, or else nothing, ever.
-async fn show_and_stay(sites: Vec<Site>, data: &Data, control: NodeControl, printer: &mut Printer) -> Failure {
-    match Stage::new(sites, control, printer).play(&data.name()).await {
+async fn show_and_stay(stage: Stage<'_>, data: &Data) -> Failure {
+    match stage.play(&data.name()).await {
         Ok(()) => std::future::pending().await,
         Err(failure) => failure,
     }

@@ -19,7 +19,10 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn start(arguments: &[&str]) -> Self {
-        let mut command = std::process::Command::new(binary());
+        Self::start_as(std::process::Command::new(binary()), arguments)
+    }
+
+    fn start_as(mut command: std::process::Command, arguments: &[&str]) -> Self {
         command.args(["dev", "--listen", "127.0.0.1:0"]).args(arguments);
         let mut process = Background::start(command);
         let mut printed = String::new();
@@ -94,12 +97,15 @@ fn answers(lines: &[Value]) -> Vec<u64> {
 
 #[test]
 fn it_shows_the_main_job_and_what_it_prints_can_be_done() {
-    let dev = Dev::start(&[]);
+    let (mut without_git, empty) = (std::process::Command::new(binary()), tempfile::tempdir().unwrap());
+    without_git.env("PATH", empty.path());
+    let dev = Dev::start_as(without_git, &[]);
     let printed = &dev.printed;
+    assert!(printed.contains("skipped, because git is not installed"), "{printed}");
     let answers: Vec<_> = printed.lines().filter_map(|line| line.strip_prefix("  ")?.parse::<u16>().ok()).collect();
     assert_eq!(answers, [201, 200, 409, 200], "{printed}");
     assert!(printed.contains("848 transitions accepted") && printed.contains("unknown-pending-ref"), "{printed}");
-    for step in 1..=7 {
+    for step in 1..=10 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
     }
     for side in ["eu  approved ", "us  approved ", "ap  changes_requested "] {
@@ -129,6 +135,12 @@ fn a_program_reads_the_show_line_by_line() {
     for url in dev.urls() {
         assert_eq!(dev.status(&url)["digest"], healed["equal"]["digest"], "{url}");
     }
+    let validation = lines.iter().find(|line| line["shows"] == "validation").unwrap();
+    let red = &validation["why"]["request"];
+    assert!(red["state"] == "failed" && red["title"] == "Shorten the login code (#2)", "{red}");
+    let last_green = ["eu", "us", "ap"].map(|region| json!({"region": region, "commit": red["base"]}));
+    assert_eq!(validation["last_green"], json!(last_green));
+    assert!(dev.run(&dev.urls()[2], &["validation", "log"]).answers.contains("needs 6 digits"));
     dev.ends_with("TERM");
 }
 

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use plimsoll_node::config::Sources;
 use plimsoll_node::node::RunningNode;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
-use super::nodes::{Flags, start_one};
+use super::nodes::start_one;
 use crate::failure::Failure;
 
 /// How long the data of a killed node may be in use still.
@@ -26,7 +27,7 @@ pub(super) struct NodeControl(mpsc::Sender<Order>);
 pub(super) struct Order {
     place: usize,
     /// Started with these, or else killed.
-    start: Option<Flags>,
+    start: Option<Sources>,
     done: oneshot::Sender<Result<(), Failure>>,
 }
 
@@ -42,11 +43,11 @@ impl NodeControl {
     }
 
     /// Starts it again. No other one may have been killed meanwhile.
-    pub(super) async fn start(&self, place: usize, flags: Flags) -> Result<(), Failure> {
-        self.order(place, Some(flags)).await
+    pub(super) async fn start(&self, place: usize, settings: Sources) -> Result<(), Failure> {
+        self.order(place, Some(settings)).await
     }
 
-    async fn order(&self, place: usize, start: Option<Flags>) -> Result<(), Failure> {
+    async fn order(&self, place: usize, start: Option<Sources>) -> Result<(), Failure> {
         let (done, is_done) = oneshot::channel();
         let gone = || Failure::Other(anyhow!("the nodes are stopping"));
         self.0.send(Order { place, start, done }).await.map_err(|_| gone())?;
@@ -62,7 +63,7 @@ impl Order {
                 drop(running.remove(place));
                 Ok(())
             }
-            Some(flags) => start_again(flags).await.map(|node| running.insert(place, node)),
+            Some(settings) => start_again(settings).await.map(|node| running.insert(place, node)),
         };
         // The show may have been ended.
         let _ = done.send(outcome);
@@ -70,10 +71,10 @@ impl Order {
 }
 
 /// What a killed node had open is closed a moment later.
-async fn start_again(flags: Flags) -> Result<RunningNode, Failure> {
+async fn start_again(settings: Sources) -> Result<RunningNode, Failure> {
     let begun = Instant::now();
     loop {
-        match start_one(flags.clone()).await {
+        match start_one(&settings).await {
             Err(Failure::Passing { .. }) if begun.elapsed() < PATIENCE => sleep(PAUSE).await,
             started => return started,
         }

@@ -8,8 +8,10 @@ use plimsoll_node::EngineKind;
 use plimsoll_node::config::{Config, Sources};
 use plimsoll_node::environment::Environment;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
+use plimsoll_node::validation::ValidationSetup;
 
 use super::DevArguments;
+use super::repository::Repository;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::serve::failure;
@@ -46,17 +48,15 @@ pub(super) struct Site {
     /// A client of this node alone.
     pub(super) client: Client,
     /// Settings to start it with again, at the same addresses.
-    pub(super) flags: Flags,
+    pub(super) settings: Sources,
 }
-
-/// Settings of a node.
-pub(super) type Flags = Vec<(&'static str, String)>;
 
 /// Starts the nodes one after the other; each is told of those before. What runs is in `running`, also where a later one
 /// does not start.
 pub(super) async fn start(
     arguments: &DevArguments,
     data: &Path,
+    repository: Option<&Repository>,
     running: &mut Vec<RunningNode>,
 ) -> Result<Vec<Site>, Failure> {
     let count = usize::from(arguments.nodes);
@@ -82,24 +82,31 @@ pub(super) async fn start(
         }
         flags.extend(arguments.engine.map(|engine| ("engine", engine.to_string())));
         flags.extend(arguments.cors_origins.clone().map(|origins| ("cors_origins", origins)));
-        let node = start_one(flags.clone()).await?;
+        let file = repository.map(|repository| ("the demo's configuration".into(), repository.configuration()));
+        let mut settings = Sources { file, flags, ..Sources::default() };
+        let node = start_one(&settings).await?;
         let url = format!("http://{}", node.local_addr());
         let listens = [("listen", Some(url.trim_start_matches("http://"))), ("peer_listen", node.peer_address())];
         for (key, address) in listens.into_iter().filter_map(|(key, address)| Some((key, address?.to_owned()))) {
-            flags.iter_mut().filter(|(known, _)| *known == key).for_each(|(_, value)| value.clone_from(&address));
+            settings
+                .flags
+                .iter_mut()
+                .filter(|(known, _)| *known == key)
+                .for_each(|(_, value)| value.clone_from(&address));
         }
         running.push(node);
-        sites.push(Site { region, client: Client::builder(&url).token(SECRET).build()?, url, flags });
+        sites.push(Site { region, client: Client::builder(&url).token(SECRET).build()?, url, settings });
     }
     Ok(sites)
 }
 
-pub(super) async fn start_one(flags: Flags) -> Result<RunningNode, Failure> {
-    let config = Config::load(&Sources { flags, ..Sources::default() })
-        .map_err(|error| Failure::Config { detail: error.to_string() })?;
+pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure> {
+    let config = Config::load(settings).map_err(|error| Failure::Config { detail: error.to_string() })?;
     own_files::keep(&config.data_dir);
     let options = NodeOptions { has_test_controls: true, ..config.node_options() };
-    let started = async { Node::start(options, Environment::real(&config).await?).await };
+    let started = async {
+        Node::start_with(options, Environment::real(&config).await?, ValidationSetup::real(&config).await?).await
+    };
     started.await.map_err(|error| failure(&error))
 }
 

@@ -4,6 +4,7 @@ mod apart;
 mod ledger;
 mod package;
 mod together;
+mod validation;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::node_control::NodeControl;
 use super::nodes::{SECRET, Site};
+use super::repository::Repository;
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer, shell_word};
 
@@ -30,17 +32,27 @@ const ARTIFACT: &str = "spec-login-flow";
 /// How long a node may take to hear of a transition: far longer than it does on one machine.
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The steps on the ledger need a quorum that survives the loss of a node.
+pub(super) const LEDGER_NODES_MIN: usize = 3;
+
 /// The stage. It is never without a site.
 pub(super) struct Stage<'a> {
     sites: Vec<Site>,
     control: NodeControl,
+    /// `None` without git, or with too few nodes.
+    repository: Option<Repository>,
     printer: &'a mut Printer,
 }
 
 impl<'a> Stage<'a> {
-    pub(super) fn new(sites: Vec<Site>, control: NodeControl, printer: &'a mut Printer) -> Self {
+    pub(super) fn new(
+        sites: Vec<Site>,
+        control: NodeControl,
+        repository: Option<Repository>,
+        printer: &'a mut Printer,
+    ) -> Self {
         assert!(!sites.is_empty(), "a show has a node");
-        Self { sites, control, printer }
+        Self { sites, control, repository, printer }
     }
 
     /// The whole show. `place` tells where the data is.
@@ -54,9 +66,10 @@ impl<'a> Stage<'a> {
             self.show_each_node(&opened.transition_id).await?;
             self.show_apart(&opened.transition_id).await?;
         }
-        if self.sites.len() > 2 {
+        if self.sites.len() >= LEDGER_NODES_MIN {
             self.show_ledger().await?;
             self.show_package().await?;
+            self.show_validation().await?;
         }
         self.leave_open()
     }
@@ -206,10 +219,14 @@ impl<'a> Stage<'a> {
             tries.push(format!("{curl} {other}/cluster"));
         }
         let program = program(std::env::args().next(), std::env::current_exe().ok());
-        if self.sites.len() > 2 {
+        if self.sites.len() >= LEDGER_NODES_MIN {
             // The show has made some.
             tries.push(format!("{program} --url {url} --token {SECRET} directive diff login-flow"));
             tries.push(format!("{program} --url {url} --token {SECRET} packages"));
+        }
+        if self.repository.is_some() {
+            tries.push(format!("{program} --url {url} --token {SECRET} validation status"));
+            tries.push(format!("{program} --url {other} --token {SECRET} validation log"));
         }
         tries.push(format!("{curl} -N {url}/projections/changes"));
         let status = format!("{program} --url {other} --token {SECRET} status --watch");

@@ -57,7 +57,7 @@ impl Stage<'_> {
                 GOALS[0], GOALS[1]
             )
         })?;
-        self.control.start(leader, self.sites[leader].flags.clone()).await?;
+        self.control.start(leader, self.sites[leader].settings.clone()).await?;
         together::joined(&self.sites).await
     }
 

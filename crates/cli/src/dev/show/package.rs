@@ -45,7 +45,7 @@ impl Stage<'_> {
                  {after} ms later it was pulled in {other}, with each file checked.\n"
             )
         })?;
-        self.control.start(first, self.sites[first].flags.clone()).await?;
+        self.control.start(first, self.sites[first].settings.clone()).await?;
         together::joined(&self.sites).await
     }
 }
