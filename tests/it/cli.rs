@@ -4,6 +4,7 @@ mod cluster;
 mod dev;
 mod import;
 mod mirror;
+mod validation;
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;

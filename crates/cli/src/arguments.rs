@@ -22,7 +22,9 @@ use crate::printer::{Format, Notices};
 use crate::serve::ServeArguments;
 use crate::tls::TlsCommand;
 
-pub(crate) use data::{CursorArguments, DataCommand, ImportArguments, PageArguments, PostArguments};
+pub(crate) use data::{
+    ConsistencyArguments, CursorArguments, DataCommand, ImportArguments, PageArguments, PostArguments,
+};
 pub(crate) use groups::{command, parse};
 
 /// Plimsoll stores the status of what your team works on, such as specs, pull requests and builds, and replicates it between
@@ -132,7 +134,8 @@ pub(crate) enum Command {
     /// Start a cluster on this machine, with a guided tour
     ///
     /// It has three nodes in three regions, with real data. The tour shows a transition, a retry, a refusal and a cursor with their
-    /// responses, the state at each node, and how a node that was cut off catches up. The nodes run until Ctrl-C.
+    /// responses, the state at each node, how a node that was cut off catches up, and how a commit breaks its branch. The nodes run until
+    /// Ctrl-C.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use plimsoll_client::Consistency;
 
 use crate::commands::directive::DirectiveCommand;
 use crate::commands::ledger::{EventsArguments, LedgerCommand};
@@ -325,6 +326,20 @@ pub(crate) struct PageArguments {
     /// Show all pages from there on. JSON output has one item a line.
     #[arg(long)]
     pub(crate) all: bool,
+}
+
+/// How new an answer is.
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct ConsistencyArguments {
+    /// Include the latest changes of all nodes. Without it, the newest ones can be missing.
+    #[arg(long)]
+    latest: bool,
+}
+
+impl From<ConsistencyArguments> for Consistency {
+    fn from(arguments: ConsistencyArguments) -> Self {
+        if arguments.latest { Self::Latest } else { Self::Local }
+    }
 }
 
 fn wait(text: &str) -> Result<Duration, String> {

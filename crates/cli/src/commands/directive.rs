@@ -13,7 +13,7 @@ use serde_json::json;
 use super::cluster::{NOTHING, table};
 use super::open;
 use super::pagination::{Layout, print_pages};
-use crate::arguments::PageArguments;
+use crate::arguments::{ConsistencyArguments, PageArguments};
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
 
@@ -134,20 +134,6 @@ pub(crate) struct PutArguments {
     /// Write only if there is no such directive yet.
     #[arg(long, requires = "file")]
     new: bool,
-}
-
-/// How new an answer is.
-#[derive(Debug, Clone, Copy, Args)]
-pub(crate) struct ConsistencyArguments {
-    /// Include the latest changes of all nodes. Without it, the newest ones can be missing.
-    #[arg(long)]
-    latest: bool,
-}
-
-impl From<ConsistencyArguments> for Consistency {
-    fn from(arguments: ConsistencyArguments) -> Self {
-        if arguments.latest { Self::Latest } else { Self::Local }
-    }
 }
 
 /// Does it.

@@ -22,9 +22,8 @@ use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Consistency, Digest, PackageQuery};
 
 use super::cluster::{NOTHING, table};
-use super::directive::ConsistencyArguments;
 use super::pagination::{Layout, print_pages};
-use crate::arguments::PageArguments;
+use crate::arguments::{ConsistencyArguments, PageArguments};
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
 

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, value_parser};
 
-use crate::arguments::PageArguments;
-use crate::commands::directive::ConsistencyArguments;
+use crate::arguments::{ConsistencyArguments, PageArguments};
 
 /// A command about post-merge validation.
 #[derive(Debug, Subcommand)]
@@ -66,7 +65,7 @@ Examples:
     /// unknown queue or a malformed commit id.
     #[command(after_help = "\
 Examples:
-  $ green=$(plimsoll validation wait --until-green $(git rev-parse HEAD) --timeout 30m) && ./deploy.sh $green
+  $ green=$(plimsoll validation wait --until-green $COMMIT --timeout 30m) && ./deploy.sh $green
   $ plimsoll validation wait web/main --until-green 4f1c2e9 --fail-on-red")]
     Wait(WaitArguments),
     /// Validate the head of the branch now, without waiting for the poller
@@ -93,7 +92,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   $ plimsoll validation worker web/main -- ./ci/test.sh
-  $ plimsoll validation worker web/main --once --git-token-file ~/.github-token -- sh -c 'npm ci && npm test'")]
+  $ plimsoll validation worker web/main --once -- sh -c 'npm ci && npm test'")]
     Worker(WorkerArguments),
     /// Hold back the waiting requests of a queue
     ///
@@ -157,7 +156,7 @@ pub(crate) struct WorkerArguments {
     pub(super) queue: String,
     /// Handle one attempt, and exit. If there is nothing to build, say so and exit at once.
     ///
-    /// The exit code is 0 in both cases, also after a red build. It is 1 if the build cannot start, 3 if no node grants or denies an attempt
+    /// The exit code is 0 in both cases, also after a red build. It is 1 if the build cannot start, 3 if no node with a quorum responds
     /// within a minute, and 4 if the lease is lost.
     #[arg(long)]
     pub(super) once: bool,
