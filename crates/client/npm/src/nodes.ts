@@ -19,7 +19,12 @@ export interface Options {
 }
 
 /** What a node waits for by itself, so that its answer takes longer, in milliseconds. */
-const WAITS_MS: Record<string, number> = { "/events": 50_000, "/cluster/leave": 120_000 };
+const WAITS_MS: Record<string, number> = {
+  "/events": 50_000,
+  "/cluster/leave": 120_000,
+  "/validation/queues/{queue}/ingest": 15_000,
+  "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish": 15_000,
+};
 
 /** How long an answer may take to arrive once it has begun, in milliseconds. */
 const ARRIVAL_MS = 60_000;
@@ -28,7 +33,7 @@ const ARRIVAL_MS = 60_000;
 const PAUSE_MS = { first: 100, longest: 5_000 };
 
 /** Where a command has a name, so that it is carried out once however often it is sent. */
-const NAMED = /^\/(directives|packages|pull-requests|uploads)\b/;
+const NAMED = /^\/(directives|packages|pull-requests|uploads|validation)\b/;
 
 /** What can be posted again as it is. */
 const REPEATABLE = new Set(["/projections/cursors", "/projections/transitions"]);
@@ -67,7 +72,7 @@ export class Nodes {
     const body = write(call.body, headers);
     const isRead = method === "GET";
     if (!isRead && NAMED.test(path) && !isBytes(call.body) && !headers.has("idempotency-key")) {
-      headers.set("idempotency-key", randomName());
+      headers.set("idempotency-key", uuidV7());
     }
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
     const deadline = Date.now() + (this.#options.patienceMs ?? 10_000);
@@ -168,9 +173,14 @@ function reason(error: unknown): string {
   return cause instanceof Error ? reason(cause) : message;
 }
 
-/** Pages without TLS have no `crypto.randomUUID`. */
-function randomName(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+/** A UUID of version 7 (RFC 9562). `crypto.randomUUID` makes version 4, and pages without TLS do not have it. */
+function uuidV7(): string {
+  const time = Date.now().toString(16).padStart(12, "0");
+  const digits = Array.from(crypto.getRandomValues(new Uint8Array(19)), (byte, index) => {
+    const isVariant = index === 3;
+    return (isVariant ? 8 + (byte % 4) : byte % 16).toString(16);
+  }).join("");
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${digits.slice(0, 3)}-${digits.slice(3, 7)}-${digits.slice(7)}`;
 }
 
 function isBytes(body: unknown): body is Blob | BufferSource {

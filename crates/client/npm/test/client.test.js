@@ -55,6 +55,23 @@ test("what is not projected is told from what is no route", async () => {
   });
 });
 
+test("an idempotency key is a UUID of version 7, and only a retry repeats it", async () => {
+  const keys = [];
+  const fetch = async (_, { headers }) => {
+    if (keys.push(headers.get("idempotency-key")) === 1) throw new TypeError("the connection was lost");
+    return Response.json({});
+  };
+  const client = new Plimsoll({ endpoints: node.url, fetch });
+  const began = Date.now();
+  await client.post("/validation/queues/{queue}/ingest", { path: { queue: "web/main" } });
+  await client.post("/validation/queues/{queue}/ingest", { path: { queue: "web/main" } });
+  assert.equal(keys[0], keys[1]);
+  assert.notEqual(keys[0], keys[2]);
+  assert.match(keys[0], /^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
+  const time = Number.parseInt(keys[0].replace("-", "").slice(0, 12), 16);
+  assert.ok(began <= time && time <= Date.now());
+});
+
 test("many cursors are read", async () => {
   await plimsoll.post("/projections/transitions", transition("many-7"));
   const asked = Array.from({ length: 2_500 }, (_, number) => `many-${number}`);
