@@ -10,6 +10,8 @@ mod poller;
 mod promoter;
 mod remote_build;
 mod supervisor;
+#[cfg(test)]
+mod tests;
 pub(crate) mod webhooks;
 mod worker_timeouts;
 

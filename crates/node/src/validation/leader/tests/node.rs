@@ -1,0 +1,89 @@
+//! A ledger with one queue, whose leader's tasks can be dropped and started again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTasks};
+use plimsoll_domain::id::{NodeId, Region, TenantId};
+use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_scm::FakeRepository;
+use plimsoll_store::engine::memory::Memory;
+use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_store::options::WallClock;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::validation::ingest::ingest_patiently;
+use crate::validation::leader::{self, webhooks::Webhook};
+use crate::validation::queue_handle::QueueHandle;
+use crate::validation::queues::Queues;
+use crate::validation::{QueueSettings, QueueSetup, Runner};
+
+pub(super) const BRANCH: &str = "refs/heads/main";
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+
+pub(super) struct Node {
+    pub(super) queue: Arc<QueueHandle>,
+    pub(super) repository: Arc<FakeRepository>,
+    queues: Queues,
+    leader: JoinSet<()>,
+    _running: (ConsensusTasks, JoinSet<()>, watch::Sender<bool>),
+}
+
+impl Node {
+    /// The leader's tasks do not run yet.
+    pub(super) async fn start(wall_clock: WallClock, runner: Option<Arc<dyn Runner>>, deadline: Duration) -> Self {
+        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
+        let (mut tasks, node) = (JoinSet::new(), NodeId::new(1));
+        tasks.spawn(work.run_as_task(|| async {}));
+        let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
+        let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: true, seed: 1 };
+        let (ledger, consensus) = Consensus::start(options).await.unwrap();
+
+        let defaults = QueueSettings::new(TenantId::parse("acme").unwrap(), QueueName::parse("web/main").unwrap());
+        let settings = QueueSettings { deadline, poll: None, ..defaults };
+        let (repository, (stop, stopping)) = (Arc::new(FakeRepository::default()), watch::channel(false));
+        let setup = QueueSetup::new(settings, Arc::<FakeRepository>::clone(&repository), runner);
+        let queues = Queues::new(vec![setup], &ledger, None, &stopping);
+        tasks.spawn(queues.clone().follow(ledger));
+        let queue = Arc::clone(queues.all().next().unwrap());
+        Self { queue, repository, queues, leader: JoinSet::new(), _running: (consensus, tasks, stop) }
+    }
+
+    /// Drops the leader's tasks, and starts new ones, as a failover does.
+    pub(super) async fn lead(&mut self, webhooks: &[&Arc<Webhook>]) {
+        self.leader.shutdown().await;
+        sleep(SECOND).await;
+        let webhooks = webhooks.iter().copied().cloned().collect();
+        self.leader.spawn(leader::run(self.queues.clone(), self.queue.ledger.clone(), webhooks));
+    }
+
+    /// Commits to the branch, and ingests it.
+    pub(super) async fn push(&self, title: &str) -> Request {
+        self.repository.commit(BRANCH, title);
+        Box::pin(ingest_patiently(&self.queue)).await.unwrap()
+    }
+
+    /// Waits until a request has ended.
+    pub(super) async fn ended(&self, request: &Request) -> Request {
+        let current = async || self.queue.read(|state| state.known_request(request.number)).await.unwrap();
+        until(async || !matches!(current().await.state, RequestState::Accepted | RequestState::Processing)).await;
+        current().await
+    }
+}
+
+/// A wall clock that follows the paused time.
+pub(super) fn clock() -> WallClock {
+    let begun = Instant::now();
+    Arc::new(move || UnixNanos::new(1_776_000_000_000_000_000).after(begun.elapsed()))
+}
+
+pub(super) async fn until(condition: impl AsyncFn() -> bool) {
+    let since = Instant::now();
+    while !condition().await {
+        assert!(since.elapsed() < 7_200 * SECOND, "the condition was not met within two hours");
+        sleep(SECOND).await;
+    }
+}
