@@ -11,6 +11,7 @@ pub mod hosts;
 pub mod machine;
 pub mod node;
 pub mod trace;
+pub mod trunk;
 
 use std::path::{Path, PathBuf};
 

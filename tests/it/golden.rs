@@ -5,6 +5,7 @@
 
 mod ledger;
 mod packages;
+mod validation;
 
 use std::env;
 use std::fs;

@@ -28,3 +28,4 @@ mod process;
 mod shortages;
 mod tidy;
 mod uploads;
+mod validation;

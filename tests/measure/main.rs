@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `packages` nginx,
-//! `events` neither, the others root, iproute2 and iptables.
+//! `validation` git, `events` nothing, the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -19,6 +19,7 @@ mod packages;
 mod process;
 mod purging;
 mod table;
+mod validation;
 mod visible;
 
 use std::process::ExitCode;
@@ -30,7 +31,7 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 9] = [
+const MEASURES: [Measure; 10] = [
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
@@ -40,6 +41,7 @@ const MEASURES: [Measure; 9] = [
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
+    ("validation", "from an ingest to its build, and a thousand idle branches", validation::measure),
 ];
 
 fn main() -> ExitCode {

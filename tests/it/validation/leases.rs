@@ -1,0 +1,64 @@
+//! The protocol of workers, spoken by hand.
+
+use super::*;
+
+fn lease(number: u64) -> String {
+    format!("019db77b-4e45-7c1e-9a53-{number:012}")
+}
+
+fn take(trunk: &Trunk, secret: u64) -> plimsoll_tests::node::Answer {
+    trunk.post("/take", &json!({"lease": lease(secret), "worker": "jenkins"}))
+}
+
+#[test]
+fn only_the_holder_of_a_lease_reports_and_both_logs_of_a_flaky_build_are_kept() {
+    let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 600");
+    assert_eq!(take(&trunk, 1).status, 204);
+    let commit = push(&trunk, "A");
+    let assignment = take(&trunk, 1).json();
+    assert_eq!((&assignment["head"], &assignment["metadata"]["strategy"]), (&json!(commit), &json!("full")));
+    assert_eq!((take(&trunk, 1).json(), take(&trunk, 2).status), (assignment, 204));
+    assert_eq!(trunk.post("/ingest", &json!({"force_full": true})).problem(), "cannot-force");
+    assert!(!trunk.node().send("GET", "/events", &[("accept", "application/json")], &[]).text.contains(&lease(1)));
+
+    let call = |path: &str, body: Value| trunk.post(&format!("/requests/1/attempts/{path}"), &body);
+    assert_eq!(call("1/renew", json!({"lease": lease(2)})).problem(), "lease-lost");
+    assert_eq!(call("1/finish", json!({"lease": lease(2), "outcome": "succeeded"})).problem(), "lease-lost");
+    assert_eq!(call("1/finish", json!({"lease": lease(1), "outcome": "ok"})).json()["field"], "outcome");
+    assert_eq!(call("1/renew", json!({"lease": lease(1), "url": "javascript:1"})).json()["field"], "url");
+    assert_eq!(call("1/renew", json!({"lease": "short"})).json()["field"], "lease");
+    for _ in 0..2 {
+        let renewal = json!({"lease": lease(1), "url": "https://ci.example/1", "output": "<b>1 failed</b>"});
+        assert_eq!(call("1/renew", renewal).status, 204);
+    }
+    assert!(trunk.get("/why").text.contains("building on https://ci.example/1 since"));
+    for _ in 0..2 {
+        assert_eq!(call("1/finish", json!({"lease": lease(1), "outcome": "failed"})).json()["state"], "processing");
+    }
+
+    assert_eq!(take(&trunk, 2).json()["attempt"], 2);
+    let output = "ä".repeat(600_000) + "end";
+    let request = call("2/finish", json!({"lease": lease(2), "outcome": "succeeded", "output": output})).json();
+    assert_eq!((&request["state"], &request["flaky"]), (&json!("succeeded"), &json!(true)));
+    let log = |attempt: u64| trunk.get(&format!("/requests/1/attempts/{attempt}/log"));
+    assert_eq!((&*log(1).text, log(1).header("content-type")), ("<b>1 failed</b>", "text/plain; charset=utf-8"));
+    assert!(log(2).text == output[output.len() + 1 - (1 << 20)..], "the last MiB, from a whole character on");
+    let package = format!("/packages/{}", request["attempts"][0]["log_package_id"].as_str().unwrap());
+    assert_eq!(trunk.node().send("DELETE", &package, &[], &[]).status, 204);
+    assert_eq!(log(1).problem(), "not-found");
+}
+
+#[test]
+fn silent_workers_give_no_verdict_and_their_late_results_are_refused() {
+    let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 1");
+    let commit = push(&trunk, "A");
+    for secret in 1..=4 {
+        trunk.wait_for(&commit, "waiting_for_runner");
+        assert_eq!(take(&trunk, secret).json()["attempt"], secret);
+    }
+    let request = &trunk.wait_for(&commit, "given_up")["request"];
+    assert_eq!((column(&request["attempts"], "outcome"), &request["degree"]), (json!(vec!["lost"; 4]), &Value::Null));
+    let late = json!({"lease": lease(4), "outcome": "succeeded"});
+    assert_eq!(trunk.post("/requests/1/attempts/4/finish", &late).problem(), "lease-lost");
+    assert_eq!(trunk.ingest(), 2);
+}
