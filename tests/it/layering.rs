@@ -33,11 +33,14 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
     ("redb::", &["crates/store/src/engine/redb.rs"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
-    ("SystemTime", &["crates/node/src/environment.rs", "crates/cli/src/bench"]),
+    ("SystemTime", &["crates/node/src/environment.rs", "crates/client/src/unique_id.rs", "crates/cli/src/bench"]),
     ("axum::", &["crates/node/src", "crates/cli/src/bench"]),
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
-    ("rustls::", &["crates/cluster/src/net/tls", "crates/dial/src/https.rs", "crates/node/src/https.rs"]),
-    ("rcgen::", &["crates/cluster/src/net/tls"]),
+    (
+        "rustls::",
+        &["crates/cluster/src/net/tls", "crates/scm/tests", "crates/dial/src/https.rs", "crates/node/src/https.rs"],
+    ),
+    ("rcgen::", &["crates/cluster/src/net/tls", "crates/scm/tests"]),
     ("anyhow::", &["crates/cli/src"]),
 ];
 

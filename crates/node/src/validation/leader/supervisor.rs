@@ -19,6 +19,7 @@ pub(super) async fn run(queue: Arc<QueueHandle>) {
     loop {
         match reconcile(&queue).await {
             Ok(processing) => {
+                supervised.retain(|number| processing.contains(number));
                 let new = processing.into_iter().filter(|number| supervised.insert(*number));
                 supervising.extend(new.map(|number| supervise(&queue, number)));
             }
@@ -29,7 +30,7 @@ pub(super) async fn run(queue: Arc<QueueHandle>) {
         }
         tokio::select! {
             biased;
-            Some(ended) = supervising.next() => supervised.retain(|number| *number != ended),
+            Some(()) = supervising.next() => {}
             () = changes.next() => {}
         }
     }
@@ -47,13 +48,13 @@ async fn reconcile(queue: &QueueHandle) -> Result<Vec<RequestNumber>, QueueError
     Ok(state.processing)
 }
 
-async fn supervise(queue: &QueueHandle, number: RequestNumber) -> RequestNumber {
+async fn supervise(queue: &QueueHandle, number: RequestNumber) {
     loop {
         let outcome = match (queue.read(|state| state.known_request(number)).await, &queue.runner) {
             (Err(error), _) => Err(error.into()),
             (Ok(request), _) if request.state != RequestState::Processing => {
                 ended(queue, &request);
-                return number;
+                return;
             }
             (Ok(request), Some(runner)) => remote_build::run(queue, &**runner, request).await,
             (Ok(request), None) => worker_timeouts::watch(queue, &request).await,
