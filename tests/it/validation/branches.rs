@@ -33,6 +33,7 @@ fn last_green_and_its_ref_follow_merges_and_force_pushes() {
 
     trunk.git(&["update-ref", "-d", "refs/heads/main"]);
     assert_eq!(trunk.post("/ingest", &json!({})).problem(), "branch-not-found");
+    assert_eq!(trunk.get("").json()["source_error"], "the repository has no branch main");
     let root = validated(&trunk, "A new history");
     assert_eq!(column(&trunk.get("/commits").json()["items"], "commit"), json!([root]));
     until("the new root is promoted", || promoted(&trunk) == root);

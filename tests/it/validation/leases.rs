@@ -52,13 +52,20 @@ fn only_the_holder_of_a_lease_reports_and_both_logs_of_a_flaky_build_are_kept() 
 fn silent_workers_give_no_verdict_and_their_late_results_are_refused() {
     let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 1");
     let commit = push(&trunk, "A");
-    for secret in 1..=4 {
-        trunk.wait_for(&commit, "waiting_for_runner");
-        assert_eq!(take(&trunk, secret).json()["attempt"], secret);
-    }
+    until("all attempts are lost", || {
+        take(&trunk, 4);
+        trunk.get("/why").json()["reason"] == "given_up"
+    });
     let request = &trunk.wait_for(&commit, "given_up")["request"];
     assert_eq!((column(&request["attempts"], "outcome"), &request["degree"]), (json!(vec!["lost"; 4]), &Value::Null));
     let late = json!({"lease": lease(4), "outcome": "succeeded"});
     assert_eq!(trunk.post("/requests/1/attempts/4/finish", &late).problem(), "lease-lost");
     assert_eq!(trunk.ingest(), 2);
+}
+
+#[test]
+fn a_request_that_no_worker_takes_is_given_up() {
+    let trunk = Trunk::start(1, "poll_s = 0\ndeadline_s = 1");
+    let why = trunk.wait_for(&push(&trunk, "A"), "given_up");
+    assert_eq!(column(&why["request"]["attempts"], "outcome"), json!(vec!["not_started"; 4]));
 }

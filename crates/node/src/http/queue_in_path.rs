@@ -1,6 +1,6 @@
 //! Queues named with plain slashes: `/validation/queues/web/main/why` is `/validation/queues/web%2Fmain/why`.
 //!
-//! People type the first form, and some proxies make it of the second. It is rewritten before routing. The name ends before the first
+//! People type the first form, and some proxies decode `%2F`. It is rewritten before routing. The name ends before the first
 //! segment that a route begins with, so a queue called `web/green` needs the second form.
 
 use http::Uri;

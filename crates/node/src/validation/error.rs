@@ -39,6 +39,10 @@ impl From<Refusal> for QueueError {
 
 /// Whether two errors differ in their numbers at most. Messages of git have durations and addresses, which are not worth an event each.
 pub(super) fn is_same_cause(one: Option<&Label>, other: Option<&Label>) -> bool {
-    let words = |error: &Label| error.as_str().replace(|letter: char| letter.is_ascii_hexdigit(), "");
+    let words = |error: &Label| {
+        // The last word may be an HTTP status.
+        let (start, last) = error.as_str().rsplit_once(' ').unwrap_or(("", error.as_str()));
+        start.replace(|letter: char| letter.is_ascii_hexdigit(), "") + last
+    };
     one.map(words) == other.map(words)
 }

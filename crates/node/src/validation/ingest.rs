@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{
-    Action, Cause, Commit, CommitId, LINE_COMMITS_MAX, LinePosition, LineUpdate, Request,
+    Action, Cause, Commit, CommitId, LINE_COMMITS_MAX, Label, LinePosition, LineUpdate, Request,
 };
 use plimsoll_domain::ledger::{Actor, CommandId, Refusal, Sequence};
 use plimsoll_scm::ScmError;
 use tokio::time::timeout;
 
-use super::error::QueueError;
+use super::error::{QueueError, is_same_cause};
 use super::queue_handle::{QueueHandle, own_actor};
 
 /// How long a caller waits. GitHub gives up on a webhook after ten seconds.
@@ -41,29 +41,66 @@ impl Ingest {
     }
 }
 
-/// Returns the request of the head. An ingest that has begun continues without its caller: the first fetch of a large repository takes
+/// Returns the request of the head. The ingest continues without its caller: the first fetch of a large repository takes
 /// longer than any client waits.
 pub(crate) async fn ingest(queue: &Arc<QueueHandle>, call: Ingest) -> Result<Request, QueueError> {
     let queue = Arc::clone(queue);
     let ingesting = async move {
-        let guard = Arc::clone(&queue.ingesting).lock_owned().await;
+        let permit = Arc::clone(&queue.pending_ingests).acquire_owned().await;
         let task = tokio::spawn(async move {
-            let _guard = guard;
+            let _permit = permit;
             tokio::select! {
                 biased;
                 () = queue.stopped() => None,
-                request = with_retries(&queue, &call) => Some(request),
+                request = ingest_and_report(&queue, &call) => Some(request),
             }
         });
-        task.await.ok().flatten()
+        task.await.inspect_err(|error| tracing::error!(%error, "the task of an ingest has failed")).ok().flatten()
     };
     timeout(WAIT_MAX, ingesting).await.ok().flatten().unwrap_or(Err(QueueError::StillFetching))
 }
 
 /// An ingest of the poller, which waits as long as it takes.
-pub(super) async fn ingest_patiently(queue: &QueueHandle) -> Result<Request, QueueError> {
+pub(super) async fn ingest_without_timeout(queue: &QueueHandle) -> Result<Request, QueueError> {
     let _guard = queue.ingesting.lock().await;
     with_retries(queue, &Ingest::own(queue)).await
+}
+
+async fn ingest_and_report(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {
+    let _guard = queue.ingesting.lock().await;
+    let ingested = with_retries(queue, call).await;
+    // The caller may be gone, and no poller would find the error.
+    if queue.settings.poll.is_none() {
+        report_source(queue, ingested.as_ref().err()).await;
+    }
+    ingested
+}
+
+/// Records in the ledger why the branch cannot be read, or that it can, so that every node shows it. Other errors are logged.
+pub(super) async fn report_source(queue: &QueueHandle, error: Option<&QueueError>) {
+    let warn =
+        |error: &QueueError| tracing::warn!(queue = %queue.settings.name, %error, "cannot ingest the head of a branch");
+    let cause = match error {
+        None | Some(QueueError::Submit(SubmitError::Refused(_))) => None,
+        Some(error @ (QueueError::Source(_) | QueueError::BranchNotFound(_))) => Some(Label::new(&error.to_string())),
+        Some(error) => return warn(error),
+    };
+    if let Err(error) = record_source_error(queue, cause).await {
+        warn(&error);
+    }
+}
+
+async fn record_source_error(queue: &QueueHandle, error: Option<Label>) -> Result<(), QueueError> {
+    if is_same_cause(error.as_ref(), queue.state().await?.source_error.as_ref()) {
+        return Ok(());
+    }
+    match &error {
+        Some(error) => tracing::warn!(queue = %queue.settings.name, %error, "cannot read the branch of a queue"),
+        None => tracing::info!(queue = %queue.settings.name, "the branch of a queue can be read again"),
+    }
+    queue.create().await?;
+    queue.submit(&own_actor(), Action::ReportSource(error)).await?;
+    Ok(())
 }
 
 async fn with_retries(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {

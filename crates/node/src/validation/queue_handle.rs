@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::validation::{self, Action, Queue, QueueState};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
 use plimsoll_scm::Repository;
 use plimsoll_store::ledger::{LedgerError, TenantState};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::sleep;
 
 use super::error::QueueError;
@@ -38,6 +38,8 @@ pub(crate) struct QueueHandle {
     pub(super) changes: watch::Sender<()>,
     /// Held by an ingest, so that callers at one node do not race.
     pub(super) ingesting: Arc<Mutex<()>>,
+    /// Bounds the ingests that continue without their callers.
+    pub(super) pending_ingests: Arc<Semaphore>,
     pub(super) stopping: watch::Receiver<bool>,
 }
 

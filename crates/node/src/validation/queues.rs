@@ -10,13 +10,16 @@ use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::validation::QueueName;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::QUEUE_SUBJECT;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use super::queue_handle::QueueHandle;
 use super::setup::QueueSetup;
 
 /// The most events, and their bytes, that are read to find the queues that have changed. After more, all queues are woken.
 const EVENTS_MAX: (usize, usize) = (1_000, 1 << 20);
+
+/// One ingest runs, and one waits. A third caller that gives up loses no push, because the second has yet to read the head.
+const PENDING_INGESTS_MAX: usize = 2;
 
 type ByName = BTreeMap<QueueName, Arc<QueueHandle>>;
 
@@ -41,6 +44,7 @@ impl Queues {
                 blobs: blobs.cloned(),
                 changes: watch::Sender::new(()),
                 ingesting: Arc::default(),
+                pending_ingests: Arc::new(Semaphore::new(PENDING_INGESTS_MAX)),
                 stopping: stopping.clone(),
             };
             tenants

@@ -13,7 +13,7 @@ use super::logs;
 use super::queue_handle::{LocalState, QueueHandle};
 use super::runner::Build;
 
-/// A worker that calls.
+/// An authenticated worker.
 pub(crate) struct Worker<'a> {
     pub(crate) queue: &'a QueueHandle,
     pub(crate) actor: &'a Actor,
@@ -49,7 +49,7 @@ impl Worker<'_> {
     pub(crate) async fn take(&self, name: &Label, wait: Duration) -> Result<Option<Build>, QueueError> {
         let (queue, until) = (self.queue, Instant::now() + wait);
         let mut changes = queue.subscribe();
-        // A node that is cut off would have no work for ever. An error sends the worker to another one.
+        // A node that is cut off would never see new work. An error sends the worker to another one.
         queue.ledger.catch_up_with_latest().await?;
         loop {
             let processing =
@@ -98,7 +98,7 @@ impl Worker<'_> {
     pub(crate) async fn finish(&self, path: AttemptPath, mut end: AttemptEnd, output: &str) -> Result<(), QueueError> {
         let (id, attempt) = self.own_attempt(path).await?;
         if attempt.end.is_none() {
-            // This fails during a failover, so the worker retries and its log is not lost.
+            // Without a leader this fails early, and the worker sends its log again.
             let streamed = logs::streamed(self.queue, id.mark).await?;
             end.log = logs::store(self.queue, id, if output.is_empty() { &streamed } else { output }).await;
         }

@@ -72,7 +72,7 @@ pub enum Action {
     },
     /// Records why the branch cannot be read, or that it can be read again.
     ReportSource(Option<Label>),
-    /// Records a try to move the promoted ref.
+    /// Records the result of moving the promoted ref.
     ReportPromotion(Promotion),
     /// Records that a webhook is done with the queue's events up to one.
     AdvanceWebhook {

@@ -55,7 +55,7 @@ pub enum Notice {
     Recorded {
         /// The request.
         request: RequestNumber,
-        /// Whether the trunk has another colour than before. Its first verdict counts as a change.
+        /// Whether the trunk has another colour than after the previous verdict. Its first verdict counts as a change.
         has_colour_changed: bool,
         /// The last green commit before this verdict.
         previous_green: Option<CommitId>,

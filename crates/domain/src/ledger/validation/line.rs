@@ -47,6 +47,8 @@ pub(super) fn updated<State: Rows>(
             queue.record(&verdict);
         }
     }
+    // Without a green commit a failed promotion is not retried, so its error would stay.
+    queue.promotion.take_if(|promotion| promotion.error.is_some() && queue.last_green.is_none());
     Ok(Some(queue))
 }
 

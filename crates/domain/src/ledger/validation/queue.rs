@@ -27,6 +27,8 @@ pub struct Queue {
     pub last_green: Option<LineVerdict>,
     /// The newest commit of the line that has a verdict.
     pub last_validated: Option<LineVerdict>,
+    /// The colour of the trunk after the latest verdict. A force push may have changed the colour since, without a notice.
+    pub announced_colour: Option<Colour>,
     /// The number of the latest request.
     pub latest_request: RequestNumber,
     /// The requests that wait for a slot, oldest first.
@@ -35,7 +37,7 @@ pub struct Queue {
     pub processing: Vec<RequestNumber>,
     /// Why the leader cannot read the branch.
     pub source_error: Option<Label>,
-    /// The latest try to move the promoted ref.
+    /// The latest result of moving the promoted ref.
     pub promotion: Option<Promotion>,
     /// The latest event of this queue.
     pub changed_by: Sequence,
@@ -54,7 +56,7 @@ pub struct Line {
     pub changed_by: Sequence,
 }
 
-/// A try to move the promoted ref to a green commit.
+/// The result of moving the promoted ref to a green commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Promotion {
     /// The commit.

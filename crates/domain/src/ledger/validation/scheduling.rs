@@ -85,12 +85,12 @@ impl<'a, State: Rows> Scheduler<'a, State> {
             self.queue.processing.retain(|number| *number != request.number);
         }
         if let Some(verdict) = request.verdict() {
-            let previous_colour = self.queue.colour();
             let previous_green = self.queue.last_green.as_ref().map(|green| green.commit.clone());
             if let Some(position) = self.state.position(&request.commit)? {
                 self.queue.record(&LineVerdict { position, commit: request.commit.clone(), verdict });
             }
-            let has_colour_changed = self.queue.colour() != previous_colour;
+            let has_colour_changed = self.queue.colour() != self.queue.announced_colour;
+            self.queue.announced_colour = self.queue.colour();
             self.notices.push(Notice::Recorded { request: request.number, has_colour_changed, previous_green });
         } else {
             request.retry_at = Some(self.times.clock.after(request.backoff()));

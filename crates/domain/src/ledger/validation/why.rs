@@ -118,6 +118,8 @@ fn describe<State: Rows>(
         last.map_or("", |last| last.run.as_ref().and_then(|run| run.url.as_ref()).unwrap_or(&last.runner).as_str());
     let detail = last.and_then(|last| last.end.as_ref()).map(|end| end.detail.as_str());
     let detail = detail.filter(|detail| !detail.is_empty()).map(|detail| format!(" ({detail})")).unwrap_or_default();
+    let is_red = state.commit_requests(&request.commit)?.is_some_and(|requests| requests.verdict.is_some());
+    let standing = if is_red { "stays red" } else { "has no verdict" };
     Ok(match (request.state, request.open_attempt()) {
         (RequestState::Accepted, _) if queue.is_paused => {
             (Reason::Paused, format!("has been waiting since {since}, and the queue is paused"))
@@ -148,10 +150,10 @@ fn describe<State: Rows>(
             (Reason::Failed, format!("is red: its build failed twice, last on {runner}{detail}"))
         }
         (RequestState::Cancelled, _) => {
-            (Reason::Cancelled, format!("has no verdict: its build on {runner} was cancelled at {since}"))
+            (Reason::Cancelled, format!("{standing}: its build on {runner} was cancelled at {since}"))
         }
         (RequestState::GivenUp, _) => {
-            (Reason::GivenUp, format!("has no verdict: it was given up after {attempts} attempts{detail}"))
+            (Reason::GivenUp, format!("{standing}: it was given up after {attempts} attempts{detail}"))
         }
     })
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use plimsoll_domain::ledger::validation::{Action, CommitId, Label, needs_ingest};
+use plimsoll_domain::ledger::validation::{CommitId, needs_ingest};
 use tokio::time::sleep;
 
-use crate::validation::error::{QueueError, is_same_cause};
-use crate::validation::ingest::ingest_patiently;
-use crate::validation::queue_handle::{QueueHandle, own_actor};
+use crate::validation::error::QueueError;
+use crate::validation::ingest::{ingest_without_timeout, report_source};
+use crate::validation::queue_handle::QueueHandle;
 use crate::validation::queues::Queues;
 
 /// How many queues of one repository are ingested at a time.
@@ -45,6 +45,7 @@ impl Poller {
         let branches: Vec<String> = self.queues.iter().map(|queue| queue.settings.branch_ref()).collect();
         let branches: Vec<&str> = branches.iter().map(String::as_str).collect();
         sleep(self.delay).await;
+        let mut was_reachable = false;
         loop {
             let heads = &self.queues[0].source.refs(&branches).await;
             let polls = futures_util::stream::iter(self.queues.iter().zip(&branches));
@@ -53,11 +54,13 @@ impl Poller {
                     Ok(heads) => poll(queue, heads.get(*branch)).await,
                     Err(error) => Err(error.clone().into()),
                 };
-                if let Err(error) = report(queue, polled).await {
-                    tracing::warn!(queue = %queue.settings.name, %error, "cannot ingest the head of a branch");
-                }
+                report_source(queue, polled.as_ref().err()).await;
             });
-            polling.await;
+            // A single failed request is not worth two events for each queue.
+            if heads.is_ok() || !was_reachable {
+                polling.await;
+            }
+            was_reachable = heads.is_ok();
             sleep(self.interval).await;
         }
     }
@@ -66,26 +69,7 @@ impl Poller {
 async fn poll(queue: &QueueHandle, head: Option<&CommitId>) -> Result<(), QueueError> {
     let head = head.ok_or_else(|| QueueError::BranchNotFound(queue.settings.branch.clone()))?;
     if queue.read(|state| needs_ingest(state, head, queue.ledger.now())).await? {
-        Box::pin(ingest_patiently(queue)).await?;
+        Box::pin(ingest_without_timeout(queue)).await?;
     }
-    Ok(())
-}
-
-/// Records in the ledger why the branch cannot be read, so that every node shows it.
-async fn report(queue: &QueueHandle, polled: Result<(), QueueError>) -> Result<(), QueueError> {
-    let error = match polled {
-        Ok(()) => None,
-        Err(error @ (QueueError::Source(_) | QueueError::BranchNotFound(_))) => Some(Label::new(&error.to_string())),
-        Err(error) => return Err(error),
-    };
-    if is_same_cause(error.as_ref(), queue.state().await?.source_error.as_ref()) {
-        return Ok(());
-    }
-    match &error {
-        Some(error) => tracing::warn!(queue = %queue.settings.name, %error, "cannot read the branch of a queue"),
-        None => tracing::info!(queue = %queue.settings.name, "the branch of a queue can be read again"),
-    }
-    queue.create().await?;
-    queue.submit(&own_actor(), Action::ReportSource(error)).await?;
     Ok(())
 }

@@ -17,7 +17,12 @@ pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
     // Not taken from the ledger: the configured ref may be another one than before the start.
     let mut promoted = None;
     loop {
-        let green = queue.state().await.ok().and_then(|state| state.last_green).map(|green| green.commit);
+        let Ok(state) = queue.state().await else {
+            // The supervisor logs a replica that cannot be read.
+            sleep(RETRY_PAUSE).await;
+            continue;
+        };
+        let green = state.last_green.map(|green| green.commit);
         let Some(green) = green.filter(|green| promoted.as_ref() != Some(green)) else {
             changes.next().await;
             continue;

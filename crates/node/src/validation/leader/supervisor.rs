@@ -42,9 +42,6 @@ async fn reconcile(queue: &QueueHandle) -> Result<Vec<RequestNumber>, QueueError
     if state.slots != slots {
         queue.submit_until_decided(Action::Configure { slots }).await?;
     }
-    if state.source_error.is_some() && queue.settings.poll.is_none() {
-        queue.submit_until_decided(Action::ReportSource(None)).await?;
-    }
     Ok(state.processing)
 }
 
@@ -56,8 +53,11 @@ async fn supervise(queue: &QueueHandle, number: RequestNumber) {
                 ended(queue, &request);
                 return;
             }
-            (Ok(request), Some(runner)) => remote_build::run(queue, &**runner, request).await,
-            (Ok(request), None) => worker_timeouts::watch(queue, &request).await,
+            // An attempt stays with its worker if the configuration has changed.
+            (Ok(request), Some(runner)) if request.open_attempt().is_none_or(|open| open.lease.is_none()) => {
+                remote_build::run(queue, &**runner, request).await
+            }
+            (Ok(request), _) => worker_timeouts::watch(queue, &request).await,
         };
         if let Err(error) = outcome {
             pause_after(queue, &error).await;

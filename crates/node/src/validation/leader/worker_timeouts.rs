@@ -9,7 +9,10 @@ use crate::validation::error::QueueError;
 use crate::validation::logs;
 use crate::validation::queue_handle::QueueHandle;
 
-/// Returns when the request has changed: by its worker, or by a timeout.
+/// The time after its deadline in which a worker can stop the build, and report that with its log.
+const DEADLINE_GRACE: Duration = Duration::from_secs(15);
+
+/// Returns when an attempt was taken, has started, or has ended: by its worker, or by a timeout.
 pub(super) async fn watch(queue: &QueueHandle, request: &Request) -> Result<(), QueueError> {
     let open = request.open_attempt();
     let mut end = tokio::select! {
@@ -30,7 +33,8 @@ pub(super) async fn watch(queue: &QueueHandle, request: &Request) -> Result<(), 
 
 async fn changed(queue: &QueueHandle, request: &Request) -> Result<(), QueueError> {
     let mut changes = queue.subscribe();
-    while queue.read(|state| state.known_request(request.number)).await? == *request {
+    let phase = |request: &Request| (request.attempts.len(), request.open_attempt().map(|open| open.started_at));
+    while phase(&queue.read(|state| state.known_request(request.number)).await?) == phase(request) {
         changes.next().await;
     }
     Ok(())
@@ -46,8 +50,8 @@ async fn timeout_of(queue: &QueueHandle, open: Option<&Attempt>) -> AttemptEnd {
     };
     loop {
         let renewed_at = queue.ledger.leases().renewed_at(attempt.mark).map_or(since, |at| at.max(since));
-        // Only a heartbeat proves that a build still runs. The worker has one more lease to report the deadline by itself.
-        if renewed_at > since + deadline + lease {
+        // Only a heartbeat proves that a build still runs.
+        if renewed_at > since + deadline + lease.min(DEADLINE_GRACE) {
             return match attempt.started_at {
                 Some(_) => end(AttemptOutcome::TimedOut, "still running after", deadline),
                 None => end(AttemptOutcome::NotStarted, "the worker did not start the build within", deadline),
@@ -56,6 +60,6 @@ async fn timeout_of(queue: &QueueHandle, open: Option<&Attempt>) -> AttemptEnd {
         if renewed_at.elapsed() >= lease {
             return end(AttemptOutcome::Lost, "the worker did not renew its lease within", lease);
         }
-        sleep_until(renewed_at + lease).await;
+        sleep_until((renewed_at + lease).min(Instant::now() + DEADLINE_GRACE)).await;
     }
 }

@@ -41,7 +41,7 @@ pub struct ValidationQueue {
     /// Why the branch cannot be read.
     #[schema(required = true)]
     pub source_error: Option<String>,
-    /// The latest try to move the promoted ref.
+    /// The latest result of moving the promoted ref.
     #[schema(required = true)]
     pub promotion: Option<ValidationPromotion>,
 }
@@ -56,7 +56,7 @@ pub struct ValidationQueuePage {
     pub next: Option<String>,
 }
 
-/// A try to move the promoted ref to the last green commit.
+/// The result of moving the promoted ref to the last green commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ValidationPromotion {
     /// The ref.

@@ -26,6 +26,7 @@ structs! {
         line: Option<Line>,
         last_green: Option<LineVerdict>,
         last_validated: Option<LineVerdict>,
+        announced_colour: Option<Colour>,
         latest_request: RequestNumber,
         waiting: Vec<RequestNumber>,
         processing: Vec<RequestNumber>,

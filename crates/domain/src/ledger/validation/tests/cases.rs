@@ -222,3 +222,14 @@ fn each_state_is_explained() {
     let superseded = "4242424 was superseded by 4444444 while it waited; 4444444 contains it and is green.";
     check(&trunk, 'B', "superseded", superseded);
 }
+
+#[test]
+fn an_amended_red_commit_that_passes_changes_the_colour() {
+    let mut trunk = Trunk::with_slots(1);
+    for (line, head, outcomes) in [("A", 'A', &[Succeeded][..]), ("AB", 'B', &[Failed; 2]), ("AC", 'C', &[Succeeded])] {
+        trunk.push(line);
+        trunk.build(head, outcomes);
+        let notices = &trunk.events.last().unwrap().notices;
+        assert!(matches!(notices[..], [Notice::Recorded { has_colour_changed: true, .. }]), "{head}: {notices:?}");
+    }
+}
