@@ -19,7 +19,8 @@ pub fn draw_lease_secret() -> String {
 }
 
 impl Client {
-    /// Takes the lease on the next build of a queue. `None` if there is nothing to build within `wait`, which a node cuts to 50 s.
+    /// Takes the lease on the next build of a queue. If there is none, this waits until there is, and returns `None`: ask again. A node
+    /// cuts `wait` to 50 s.
     ///
     /// # Errors
     /// `not-found`, `other-runner`, or the retries are exhausted. Then the lease may have been granted: repeat the same take.

@@ -45,10 +45,11 @@ impl AttemptPath {
 }
 
 impl Worker<'_> {
-    /// Takes the next attempt of the oldest request that needs one, and waits up to `wait` for such a request.
+    /// Takes the next attempt of the oldest request that needs one. If there is none, this waits up to `wait` for one, but does not take
+    /// it: the worker may have gone meanwhile, which a connection does not reliably show. A worker that is alive asks again.
     pub(crate) async fn take(&self, name: &Label, wait: Duration) -> Result<Option<Build>, QueueError> {
         let (queue, until) = (self.queue, Instant::now() + wait);
-        let mut changes = queue.subscribe();
+        let (mut changes, mut has_waited) = (queue.subscribe(), false);
         // A node that is cut off would never see new work. An error sends the worker to another one.
         queue.ledger.catch_up_with_latest().await?;
         loop {
@@ -61,6 +62,9 @@ impl Worker<'_> {
                 }
             }
             if let Some(request) = requests.iter().find(|request| request.awaits_runner()) {
+                if has_waited {
+                    return Ok(None);
+                }
                 let attempt = AttemptId { request: request.number, mark: queue.ledger.draw_mark() };
                 match queue
                     .submit(self.actor, Action::Take { attempt, runner: name.clone(), lease: Some(self.lease) })
@@ -74,7 +78,7 @@ impl Worker<'_> {
             tokio::select! {
                 biased;
                 () = queue.stopped() => return Ok(None),
-                () = changes.next() => {}
+                () = changes.next() => has_waited = true,
                 () = sleep_until(until) => return Ok(None),
             }
         }

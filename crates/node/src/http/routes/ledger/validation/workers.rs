@@ -35,12 +35,12 @@ const BODY_BYTES_MAX: usize = 8 << 20;
     tag = "validation",
     params(
         QueueParameter,
-        ("Prefer" = Option<String>, Header, example = "wait=30", description = "`wait=<seconds>` waits up to 50 seconds for an attempt."),
+        ("Prefer" = Option<String>, Header, example = "wait=30", description = "`wait=<seconds>` delays a 204 until there is work, for up to 50 seconds."),
     ),
     request_body = v1::TakeAttempt,
     responses(
         (status = 200, description = "The worker has the lease.", body = v1::Assignment),
-        (status = 204, description = "There is nothing to build."),
+        (status = 204, description = "There was nothing to build. Ask again."),
         OfWorker,
     ),
 )]
