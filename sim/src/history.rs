@@ -2,6 +2,7 @@
 
 pub mod ledger;
 pub mod packages;
+pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};

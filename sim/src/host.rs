@@ -12,6 +12,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
 use plimsoll_node::environment::{DateHeader, Environment, LedgerStorage, Network, Security, Writing};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
+use plimsoll_node::validation::{QueueSetup, ValidationSetup};
 use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -51,6 +52,7 @@ pub struct Host {
     scenario: Arc<Scenario>,
     /// What its node is told.
     options: Arc<NodeOptions>,
+    queues: Vec<QueueSetup>,
     weather: Weather,
     state: Arc<State>,
 }
@@ -107,11 +109,12 @@ impl Host {
             seed,
             scenario: Arc::clone(scenario),
             options: Arc::new(options(number, region, scenario)?),
+            queues: Vec::new(),
             weather: weather.clone(),
             state: Arc::new(State {
                 disk: Mutex::new(Disk::new(scenario.settings.disk)),
                 ledger: Disk::new(scenario.settings.disk),
-                files: (scenario.workload.packages > 0.0).then(Files::new).transpose()?,
+                files: scenario.needs_files().then(Files::new).transpose()?,
                 backup: Mutex::default(),
                 clock: Mutex::default(),
                 sync_ms: AtomicU64::new(SYNC_MS),
@@ -127,6 +130,11 @@ impl Host {
                 gone: Mutex::default(),
             }),
         })
+    }
+
+    /// The same host, with a node that serves these validation queues.
+    pub(crate) fn with_queues(self, queues: &[QueueSetup]) -> Self {
+        Self { queues: queues.to_vec(), ..self }
     }
 
     /// Its clock.
@@ -315,7 +323,9 @@ impl Host {
         if let (Some(cluster), Ok(newest @ 1..)) = (&mut options.cluster, u16::try_from(newest)) {
             cluster.versions.newest = newest;
         }
-        let node = Node::start(options, self.environment().await?).await?;
+        let mut validation = ValidationSetup::default();
+        validation.queues.clone_from(&self.queues);
+        let node = Node::start_with(options, self.environment().await?, validation).await?;
         *lock(&self.state.node) = node.node_id().to_string();
         Ok(node)
     }

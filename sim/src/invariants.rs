@@ -6,6 +6,7 @@ pub mod converge;
 pub mod fenced;
 pub mod forward;
 pub mod gone;
+pub(crate) mod green;
 pub mod honest;
 pub mod keep;
 pub mod linear;
@@ -146,7 +147,7 @@ pub fn is_retired(artifact: &str) -> bool {
 /// A property: the name of what was promised, and what breaks it.
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
-/// All of them but *live*, which is judged where a run does not come to its end.
+/// All of them but *live*, which is judged where a run does not come to its end, and *green*, which is judged for each validation queue.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),

@@ -8,6 +8,7 @@
 //! - [`measured`], [`scale`]: the cost of a run, and how it grows with nodes and regions.
 //! - [`report`], [`junit`]: results for people and CI systems.
 //! - [`workload`], [`client`], [`history`]: clients, and their observations.
+//! - `validation`: the repositories, developers, CI system and workers around validation queues.
 //! - [`trace`]: a run, line by line.
 //! - [`record`], [`timeline`]: the events of a run, and a page that shows them.
 //! - [`shrink`], [`smallest`]: the smallest run that reproduces a failure, and its scenario file.
@@ -34,6 +35,7 @@ pub mod shrink;
 pub mod smallest;
 pub mod timeline;
 pub mod trace;
+mod validation;
 pub mod verdict;
 pub mod votes;
 pub mod workload;

@@ -4,6 +4,7 @@ pub mod file;
 pub mod model;
 pub mod problem;
 pub mod quantity;
+pub(crate) mod queues;
 pub mod ready;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,7 +111,8 @@ impl Link {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,
-    /// `data_dir`, `engine`, `tls` and `tokens`: those are the simulation's.
+    /// `data_dir`, `engine`, `tls` and `tokens`: those are the simulation's. A scenario with validation queues has all keys of
+    /// `[node.validation]` here, as `validation.poll_s` and so on.
     pub product: BTreeMap<String, String>,
     /// What nodes keep their store on.
     pub disk: DiskKind,
@@ -144,9 +146,9 @@ pub struct Workload {
     pub reads: f64,
     /// Transitions a second of others that a watcher waits for with a long poll, and whose lag it measures.
     pub watches: f64,
-    /// Directives a second that an author reads, and writes under a condition in most cases. With 0 there is no ledger.
+    /// Directives a second that an author reads, and writes under a condition in most cases. With 0 and no queues there is no ledger.
     pub directives: f64,
-    /// Packages a second that a producer makes. With 0 nodes keep no files.
+    /// Packages a second that a producer makes. With 0 and no queues, nodes keep no files.
     pub packages: f64,
     /// Whether the node that forms the ledger loses power as soon as it has said so, and stays down until the end of the run.
     pub founder_dies: bool,

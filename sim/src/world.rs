@@ -12,17 +12,19 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use turmoil::{Builder, Sim};
 
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, broken, is_retired};
+use crate::invariants::{Run, broken, green, is_retired};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::scenario::{Link, Scenario};
 use crate::trace::set_now;
+use crate::validation::Queues;
 use crate::verdict::{Broken, Verdict};
 use crate::votes::{Vote, counted};
 use crate::workload::Clients;
@@ -45,6 +47,9 @@ const TCP_CAPACITY: usize = 4_096;
 /// What the judge may take beyond the calm, before the world is ended.
 const JUDGEMENT_MAX: Duration = Duration::from_secs(300);
 
+/// The machine of the developers and workers. It is near the first node.
+const QUEUE_CLIENTS: &str = "developers";
+
 /// Runs a plan.
 ///
 /// # Errors
@@ -63,7 +68,8 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
         .tcp_capacity(TCP_CAPACITY)
         .build();
     let weather = Weather::fair(plan.seed);
-    let all = hosts(&mut sim, &plan, &weather)?;
+    let queues = Queues::of(&plan, &weather);
+    let all = hosts(&mut sim, &plan, &weather, queues.as_ref())?;
     let is_apart = |host: &&Host| plan.scenario.region_of(host.number).is_apart;
     let strangers: Vec<Host> = all.iter().filter(is_apart).cloned().collect();
     let hosts: Arc<Vec<Host>> = Arc::new(all.iter().filter(|host| !is_apart(host)).cloned().collect());
@@ -83,7 +89,12 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
             Ok(())
         });
     }
-    let judge = Judge::new(&plan, (&hosts, strangers), &weather, &history);
+    if let Some(queues) = queues.clone() {
+        names.push((QUEUE_CLIENTS.to_owned(), 1));
+        // A host, because the run waits for all clients, and workers never end.
+        sim.host(QUEUE_CLIENTS, move || queues.clone().run().map(Ok));
+    }
+    let judge = Judge::new(&plan, (&hosts, strangers), &weather, &history, queues);
     let (judging, operating) = (
         judge.clone().run(),
         operator::run(Arc::clone(&plan), Arc::clone(&hosts), weather.clone(), Arc::clone(&history)),
@@ -138,11 +149,13 @@ fn align_task_ids() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather) -> anyhow::Result<Arc<Vec<Host>>> {
+fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queues>) -> anyhow::Result<Arc<Vec<Host>>> {
+    let setups = queues.map(Queues::setups).unwrap_or_default();
     let mut hosts = Vec::new();
     for number in 1..=plan.scenario.nodes() {
         let seed = plan.seed.rotate_left(u32::from(number) * 7) ^ u64::from(number);
         let host = Host::new(number, &plan.scenario, seed, weather)?;
+        let host = if plan.scenario.region_of(number).is_apart { host } else { host.with_queues(&setups) };
         let started = host.clone();
         sim.host(host_of(number), move || {
             let host = started.clone();
@@ -216,6 +229,8 @@ fn judged(
     let mut verdict = Verdict { reads: run.seen.reads, converged: found.converged, lasted, ..Verdict::default() };
     verdict.broken = ended.err().into_iter().chain(found.troubles).map(live).collect();
     verdict.broken.append(&mut broken(&run));
+    let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
+    verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
     for (id, posted) in &run.seen.posted {
         let posts = verdict.posts.entry(posted.region.clone()).or_default();
         posts.posted += 1;

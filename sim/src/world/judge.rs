@@ -2,6 +2,7 @@
 //! write; and writes down what they show.
 
 mod pulling;
+mod queues;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,11 +15,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
 use crate::history::ledger::{LedgerCopy, Written};
+use crate::history::validation::QueueHistory;
 use crate::history::{History, Outcome, Try};
 use crate::host::Host;
 use crate::invariants::{Artifact, Copy, VisibleTransition};
 use crate::net::Weather;
 use crate::plan::Plan;
+use crate::validation::Queues;
 use crate::workload::now;
 
 /// How long the judge waits for an answer, and before it asks again.
@@ -40,6 +43,8 @@ pub(super) struct Found {
     pub(super) ledgers: Vec<LedgerCopy>,
     /// Whether its majority was lost for good, and it was recovered from a survivor.
     pub(super) is_recovered: bool,
+    /// The validation queues.
+    pub(super) queues: Vec<QueueHistory>,
     /// See [`crate::verdict::Verdict::converged`].
     pub(super) converged: Option<Duration>,
     /// What of a living cluster they lack.
@@ -54,6 +59,7 @@ pub(super) struct Judge {
     strangers: Vec<Host>,
     weather: Weather,
     history: Arc<History>,
+    queues: Option<Queues>,
     found: Arc<Mutex<Found>>,
 }
 
@@ -64,9 +70,10 @@ impl Judge {
         (hosts, strangers): (&Arc<Vec<Host>>, Vec<Host>),
         weather: &Weather,
         history: &Arc<History>,
+        queues: Option<Queues>,
     ) -> Self {
         let (plan, hosts, history) = (Arc::clone(plan), Arc::clone(hosts), Arc::clone(history));
-        Self { plan, hosts, strangers, weather: weather.clone(), history, found: Arc::default() }
+        Self { plan, hosts, strangers, weather: weather.clone(), history, queues, found: Arc::default() }
     }
 
     pub(super) fn found(&self) -> Found {
@@ -254,13 +261,13 @@ impl Judge {
         })
     }
 
-    /// Has each node write a directive, if there is a ledger, and reads all events at each.
+    /// Has each node write a directive, if there is a ledger, lets the queues settle, and reads all events at each.
     async fn judge_ledger(&self) -> anyhow::Result<()> {
         let mut is_formed = false;
         for node in self.nodes() {
             is_formed |= !self.got(node, "/cluster").await?["ledger"]["id"].is_null();
         }
-        if self.plan.scenario.workload.directives == 0.0 || !is_formed {
+        if !self.plan.scenario.needs_ledger() || !is_formed {
             return Ok(());
         }
         for node in self.nodes() {
@@ -283,6 +290,7 @@ impl Judge {
                 sleep(PAUSE).await;
             }
         }
+        self.settle_queues().await?;
         let copies = timeout(self.plan.scenario.calm, self.ledgers_at_rest()).await;
         let copies = copies.context("the nodes do not come to the same number of events")??;
         self.find(|found| found.ledgers = copies);
@@ -330,8 +338,8 @@ impl Judge {
         false
     }
 
-    async fn ledger_of(&self, node: u8) -> anyhow::Result<LedgerCopy> {
-        // All that was written is here, once the latest is.
+    /// Returns when a node has applied all that was written to the ledger.
+    async fn catch_up(&self, node: u8) -> anyhow::Result<()> {
         let latest = [("plimsoll-consistency", "latest".to_owned())].into();
         let path = "/directives?limit=1";
         let answer =
@@ -340,6 +348,11 @@ impl Judge {
         if answer.status != 200 {
             bail!("n{node} does not show the latest: {}", answer.text);
         }
+        Ok(())
+    }
+
+    async fn ledger_of(&self, node: u8) -> anyhow::Result<LedgerCopy> {
+        self.catch_up(node).await?;
         let digest = text(&self.got(node, "/cluster").await?["ledger"], "digest");
         let mut copy = LedgerCopy { node, digest, events: Vec::new() };
         let mut since = 0;

@@ -18,6 +18,21 @@ fn a_seed_is_one_run() {
 }
 
 #[test]
+fn a_seed_is_one_run_with_validation_queues() {
+    let folder = tempfile::TempDir::new().unwrap();
+    let [file, trace] = ["queues.toml", "trace"].map(|name| folder.path().join(name).display().to_string());
+    let scenario = "name = 'queues'\nlasting = '9s'\nregion = [{ name = 'eu', nodes = 3 }]\nnode.validation = {}\n\
+                    workload = { posts = 0, reads = 0, watches = 0, directives = 0 }";
+    std::fs::write(&file, scenario).unwrap();
+    let output = simulate(&["run", &file, "--twice", "--trace", &trace]);
+    assert!(output.status.success(), "{}", text(&output));
+    let trace = std::fs::read_to_string(trace).unwrap();
+    for queue in ["ci/main", "workers/main"] {
+        assert!(trace.contains(&format!("a build reports queue={queue:?}")), "{queue} has built nothing");
+    }
+}
+
+#[test]
 fn two_seeds_are_two_runs() {
     let runs = ["1", "2"].map(|seed| text(&simulate(&["run", "--seed", seed, "--seconds", "2"])));
     assert_ne!(runs[0].lines().next(), runs[1].lines().next());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use plimsoll_node::config::{Config, ConfigError, SETTINGS, Setting, Sources};
 
 use super::reader::{Item, Reader, hint};
-use crate::scenario::{DiskKind, Settings};
+use crate::scenario::{DiskKind, Settings, queues};
 
 /// Settings that are the simulation's.
 pub(crate) const KEPT: [&str; 9] =
@@ -31,7 +31,7 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
         settings.disk = disk;
     }
     let mut is_sound = true;
-    for (key, item) in table.all().iter().filter(|(key, _)| *key != "disk") {
+    for (key, item) in table.all().iter().filter(|(key, _)| !["disk", queues::TABLE].contains(key)) {
         match text_of(key, item) {
             Some(text) => _ = settings.product.insert((*key).to_owned(), text),
             None => is_sound = false,
@@ -40,6 +40,25 @@ pub(super) fn read(mut table: Reader<'_>) -> Settings {
     if is_sound && let Err(error) = load(&settings.product) {
         table.wrong(error.to_string());
     }
+    settings.product.extend(table.table(queues::TABLE).map(read_queues).unwrap_or_default());
+    settings
+}
+
+/// Reads `[node.validation]`, and fills in its defaults.
+fn read_queues(mut table: Reader<'_>) -> BTreeMap<String, String> {
+    let mut settings = BTreeMap::new();
+    for (key, bounds, default) in queues::KEYS {
+        let read = |item: Item<'_>| {
+            let number = item.plain()?.parse().ok().filter(|number| bounds.contains(number));
+            if number.is_none() {
+                item.wrong(format!("must be a whole number from {} to {}", bounds.start(), bounds.end()));
+            }
+            number
+        };
+        let number: u32 = table.item(key).and_then(read).unwrap_or(default);
+        settings.insert(format!("{}.{key}", queues::TABLE), number.to_string());
+    }
+    table.finish();
     settings
 }
 

@@ -124,6 +124,21 @@ fn every_fault_can_be_said() {
 }
 
 #[test]
+fn a_table_turns_validation_queues_on() {
+    assert_eq!(of("").unwrap().queue_limits(), None);
+    let scenario = of("[node.validation]\nlease_s = 9\n[workload]\ndirectives = 0").unwrap();
+    let limits = scenario.queue_limits().unwrap();
+    assert_eq!((limits.slots, limits.deadline.as_secs(), limits.lease.as_secs(), limits.poll.as_secs()), (2, 4, 9, 1));
+    assert!(scenario.needs_ledger() && scenario.needs_files());
+    refused(
+        "[node.validation]\nmax_concurrent = 0",
+        "node.validation.max_concurrent: must be a whole number from 1 to 10",
+    );
+    refused("[node.validation]\npol_s = 1", "perhaps `poll_s`");
+    refused("[node]\nvalidation = true", "must be a table");
+}
+
+#[test]
 fn hosts_are_restarted_one_after_the_other() {
     let rolled = events("at = \"1s\"\nrolling = \"eu\"\nevery = \"3s\"\ndown = \"2s\"\nnewest = \"all\"");
     let expected = "1000 n1 speaks all versions; 1000 stop n1; 3000 restart n1; \
