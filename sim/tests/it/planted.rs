@@ -9,21 +9,21 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 29] = [
+const FOUND: [(&str, &[&str], &str); 35] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
     ("pending-over-resolved", &["--seed", "1"], "converge"),
     ("digest-left-out", &["--seed", "115"], "honest"),
     ("high-water-not-persisted", &["regressions/set-back-in-a-crash-13.toml", "--seed", "13"], "forward"),
-    ("drift-bound-off", &["--seed", "300"], "fenced"),
+    ("drift-bound-off", &["wrong-clock", "--seed", "1"], "fenced"),
     ("tombstone-collected-early", &["--seed", "99"], "gone"),
     ("bucket-skipped", &["--seed", "1"], "live"),
-    ("batch-half-applied", &["--seed", "102"], "converge"),
+    ("batch-half-applied", &["--seed", "27"], "converge"),
     ("relay-loses", &["--seed", "2"], "honest"),
     ("contains-too-early", &["--seed", "3"], "honest"),
     ("watermark-before-facts", &["wrong-clock", "--seed", "1"], "honest"),
-    ("retired-comes-back", &["--seed", "13"], "converge"),
+    ("retired-comes-back", &["--seed", "18"], "converge"),
     ("fence-off", &["wrong-clock", "--seed", "1"], "fenced"),
     ("tenant-left-out", &["--seed", "2"], "private"),
     ("departed-uncounted", &["leaves", "--seed", "3"], "honest"),
@@ -35,10 +35,16 @@ const FOUND: [(&str, &[&str], &str); 29] = [
     ("key-forgotten", &["changing-leaders", "--seed", "2"], "linear"),
     ("snapshot-cut-short", &["changing-leaders", "--seed", "1"], "live"),
     ("claimed-twice", &["changing-leaders", "--seed", "6"], "linear"),
-    ("second-ledger", &["--seed", "194"], "linear"),
-    ("blob-unsynced", &["packages", "--seed", "3"], "whole"),
+    ("second-ledger", &["regressions/cut-before-the-ledger-1.toml", "--seed", "1"], "live"),
+    ("blob-unsynced", &["packages", "--seed", "34"], "whole"),
     ("drop-overtakes", &["packages", "--seed", "23"], "whole"),
     ("held-once", &["packages", "--seed", "3"], "whole"),
+    ("slot-leaked", &["validation", "--seed", "1"], "green"),
+    ("late-result-taken", &["validation", "--seed", "6"], "green"),
+    ("cancelled-is-green", &["validation", "--seed", "1"], "green"),
+    ("green-moves-back", &["validation", "--seed", "5"], "green"),
+    ("red-rebuilt", &["validation", "--seed", "6"], "green"),
+    ("build-started-twice", &["validation", "--seed", "1"], "green"),
 ];
 
 #[test]
