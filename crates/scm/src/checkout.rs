@@ -111,6 +111,12 @@ impl Checkout {
     }
 
     async fn check_out(&self, local: &LocalRepository, head: &CommitId) -> Result<(), ScmError> {
+        // A reset does not rewrite unchanged files, so they would keep their old line ends and filters.
+        let attributes = ["--cached", "--name-only", head.as_str(), "--", ":(glob)**/.gitattributes"];
+        if !self.git(local, "diff-index").args(attributes).run().await?.is_empty() {
+            let folder = self.folder.clone();
+            local.with_files(move |git_dir| remove_work_tree(&folder, git_dir)).await?;
+        }
         // Unlike `git checkout`, a reset fails if it cannot write a file. It gets the token for Git LFS.
         local.git("update-ref").args(["--no-deref", "HEAD", head.as_str()]).run().await?;
         self.remote.run(self.git(local, "reset").args(["--quiet", "--hard", "--no-recurse-submodules"])).await?;

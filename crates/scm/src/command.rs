@@ -13,7 +13,7 @@ use crate::repository::ScmError;
 use crate::token::Token;
 
 /// Variables that point to another repository, as in a hook, or that write the token into a trace.
-const REMOVED_VARIABLES: [&str; 16] = [
+pub const REMOVED_VARIABLES: [&str; 16] = [
     "GIT_ALTERNATE_OBJECT_DIRECTORIES",
     "GIT_COMMON_DIR",
     "GIT_CONFIG",

@@ -17,6 +17,7 @@ mod repository;
 mod token;
 
 pub use checkout::Checkout;
+pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
 pub use git::Git;
 pub use repository::{Repository, ScmError};

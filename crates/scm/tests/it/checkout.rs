@@ -66,3 +66,15 @@ async fn submodules_are_checked_out_cleaned_and_removed() {
     source.checkout().update(MAIN, &without, None).await.unwrap();
     assert_eq!(source.sh("ls ../work"), "file");
 }
+
+#[tokio::test]
+async fn changed_attributes_apply_to_unchanged_files() {
+    let source = Source::new();
+    source.checkout().update(MAIN, &source.commit("a"), None).await.unwrap();
+    // Git rewrites a file that is as new as the index in any case.
+    source.sh("cd ../work; touch -t 202001010000 file; git update-index --refresh");
+    source.sh("git clone $PWD ../clone; cd ../clone; echo 'file eol=crlf' > .gitattributes; git add .gitattributes
+        git commit -m crlf; git push");
+    source.checkout().update(MAIN, &source.id(MAIN), None).await.unwrap();
+    assert_eq!(fs::read_to_string(source.path("work/file")).unwrap(), "a\r\n");
+}

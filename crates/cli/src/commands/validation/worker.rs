@@ -34,7 +34,7 @@ use crate::printer::Printer;
 /// The long poll of a take. With the client's timeout it is half the default lease, so a grant whose response is lost is found in time.
 const TAKE_WAIT: Duration = Duration::from_secs(20);
 
-/// The pause after an empty take. A node that is stopping answers without waiting.
+/// The least time between two empty takes. A node that is stopping answers without waiting.
 const TAKE_PAUSE: Duration = Duration::from_millis(20);
 
 /// How long `--once` tries to take an attempt, as long as other commands retry.
@@ -87,8 +87,9 @@ impl Worker<'_> {
     async fn run_until_stopped(&mut self) -> Result<(), Failure> {
         let mut backoff = BACKOFF_MIN;
         while !self.shutdown.is_requested() {
+            let pause = sleep(TAKE_PAUSE);
             match self.next_attempt(TAKE_WAIT, Duration::MAX).await {
-                Ok(None) => sleep(TAKE_PAUSE).await,
+                Ok(None) => pause.await,
                 Ok(Some(Ending { outcome: AttemptOutcome::NotStarted, .. })) => {
                     self.printer.remark(format!("plimsoll: waiting {} s before the next attempt", backoff.as_secs()));
                     self.shutdown.is_requested_within(backoff).await;

@@ -62,9 +62,15 @@ fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Resul
             return Err(format!("webhook {name:?}: name: must be unique"));
         }
         let covered = queues.iter().filter(|queue| webhook.covers(&queue.settings));
+        let count = covered.clone().count();
         let covered: BTreeSet<_> = covered.map(|queue| &queue.settings.name).collect();
         if let Some(unknown) = webhook.queues.iter().flatten().find(|queue| !covered.contains(queue)) {
             return Err(format!("webhook {name:?}: queues: must name queues of its tenant, and {unknown} is not one"));
+        }
+        if webhook.queues.is_some() && count > covered.len() {
+            return Err(format!(
+                "webhook {name:?}: tenant: must be set, because several tenants have one of its queues"
+            ));
         }
         if webhook.tenant.is_some() && covered.is_empty() {
             return Err(format!("webhook {name:?}: tenant: must have a queue"));

@@ -9,10 +9,11 @@ use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{Assignment, FinishAttempt, ValidationRequest};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{AttemptOutcome, CommitId, Error};
-use plimsoll_scm::Checkout;
+use plimsoll_node::config::{SETTINGS, Setting};
+use plimsoll_scm::{Checkout, REMOVED_VARIABLES};
 use serde_json::json;
 use tokio::process::Command;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::heartbeat::Heartbeat;
 use super::output::{CHUNK_BYTES_MAX, KEPT_BYTES_MAX, Output};
@@ -105,7 +106,12 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
             .env("STOVEPIPE_QUEUE", &assignment.queue)
             .env("STOVEPIPE_METADATA", json!(assignment.metadata).to_string())
             .env_remove("PLIMSOLL_TOKEN")
-            .env_remove("PLIMSOLL_TOKENS");
+            .env_remove("GIT_DIR");
+        // A setting without a flag is a secret, which a worker inherits if it shares a shell with a node.
+        let secrets = SETTINGS.iter().filter(|setting| !setting.has_flag).map(Setting::variable);
+        for name in secrets.chain(REMOVED_VARIABLES.map(str::to_owned)) {
+            command.env_remove(name);
+        }
         let (output, notices) = (self.output.clone(), self.worker.printer.notices());
         ProcessGroup::spawn(command, move |pipe| output.capture(pipe, |text| notices.echo(text)))
             .with_context(|| format!("cannot run {}", program.display()))
@@ -145,11 +151,12 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let finish = async |log_bytes| {
             client.finish_attempt(self.assignment, &ending.report(self.secret, self.output.last(log_bytes))).await
         };
+        let (began, lease) = (Instant::now(), Duration::from_secs(self.assignment.lease_s));
+        // A reverse proxy may refuse a large body, and a slow link may never deliver it.
+        let may_be_too_large =
+            |error: &Error| error.kind() != Some(Kind::LeaseLost) && (!error.is_transient() || began.elapsed() > lease);
         let call = async || match finish(KEPT_BYTES_MAX).await {
-            // A reverse proxy may limit the size of bodies.
-            Err(error) if !error.is_transient() && error.kind() != Some(Kind::LeaseLost) => {
-                finish(CHUNK_BYTES_MAX).await
-            }
+            Err(error) if may_be_too_large(&error) => finish(CHUNK_BYTES_MAX).await,
             result => result,
         };
         tokio::select! {
