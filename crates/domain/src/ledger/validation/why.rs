@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::attempt::Attempt;
 use super::commit::LineVerdict;
 use super::names::CommitId;
 use super::queue::Queue;
@@ -130,7 +131,11 @@ fn describe<State: Rows>(
             (Reason::WaitingForSlot, format!("has been waiting since {since} for the slot of {}", holders.join(" or ")))
         }
         (RequestState::Processing, None) => {
-            let text = format!("has been waiting since {since} for a runner to take attempt {}", attempts + 1);
+            let before = last
+                .and_then(Attempt::outcome)
+                .map(|outcome| format!(", after one ended as {}{detail}", outcome.name()))
+                .unwrap_or_default();
+            let text = format!("has been waiting since {since} for a runner to take attempt {}{before}", attempts + 1);
             (Reason::WaitingForRunner, text)
         }
         (RequestState::Processing, Some(open)) => {
