@@ -99,7 +99,7 @@ fn green_needs_a_successful_build_of_that_commit_in_that_attempt() {
     check(expected, |history| history.builds[0].commit = "b".into());
     check(expected, |history| history.builds[0].mark = "a0".into());
     check("request 3 is succeeded, and its last build is failed", |history| {
-        request(history, 3).state = "succeeded".into()
+        request(history, 3).state = "succeeded".into();
     });
 }
 
@@ -147,7 +147,7 @@ fn last_green_is_the_newest_green_commit_of_the_line() {
     check("at 35s n1 showed last green at a, not at b", |history| show_green(&mut history.reads[2].queue, "a"));
     check("at 35s n1 showed last green at b, not at a", |history| history.parents.extend([("c".into(), "a".into())]));
     check("at 35s n1 showed last green at c, which was not green", |history| {
-        show_green(&mut history.reads[2].queue, "c")
+        show_green(&mut history.reads[2].queue, "c");
     });
     check("last green ends at a, not at b", |history| show_green(&mut history.copies[0].queue, "a"));
 }

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::validation::ingest::ingest_patiently;
+use crate::validation::ingest::ingest_without_timeout;
 use crate::validation::leader::{self, webhooks::Webhook};
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::queues::Queues;
@@ -63,7 +63,7 @@ impl Node {
     /// Commits to the branch, and ingests it.
     pub(super) async fn push(&self, title: &str) -> Request {
         self.repository.commit(BRANCH, title);
-        Box::pin(ingest_patiently(&self.queue)).await.unwrap()
+        Box::pin(ingest_without_timeout(&self.queue)).await.unwrap()
     }
 
     /// Waits until a request has ended.
