@@ -339,7 +339,7 @@ impl Config {
         if self.tokens.is_empty() && anonymous == [&AnonRead::Nothing; 2] {
             return Err(ConfigError::NoTokens);
         }
-        let one_tenant = self.tokens.windows(2).all(|pair| pair[0].tenant() == pair[1].tenant());
+        let one_tenant = self.tokens.is_empty() || only_tenant(&self.tokens).is_some();
         if anonymous.contains(&&AnonRead::OnlyTenant) && !one_tenant {
             return Err(ConfigError::AnonReadAmbiguous);
         }

@@ -27,7 +27,7 @@ pub struct Git {
 enum Extent {
     /// The commits since the last fetch. This is cheaper for the server than a depth.
     New,
-    /// At least so many commits of the first-parent line.
+    /// At least this many commits of the first-parent line.
     Depth(usize),
 }
 

@@ -77,7 +77,7 @@ async fn why(
     printer.answer(&why, || std::iter::once(why.message.clone()).chain(log_hint(queue, &why)).collect::<Lines>())
 }
 
-/// The command that shows the log, unless there is none or the commit is simply green.
+/// The command that shows the log of a commit that is not green.
 fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
     let request = why.request.as_ref().filter(|_| why.log.is_some() && why.reason != "green")?;
     Some(format!("  See the log: plimsoll validation log {} --request {}", shell_word(queue), request.number))

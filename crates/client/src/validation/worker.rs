@@ -19,7 +19,7 @@ pub fn draw_lease_secret() -> String {
 }
 
 impl Client {
-    /// Takes the lease on the next build of a queue. If there is none, this waits until there is, and returns `None`: ask again. A node
+    /// Takes the lease on the next build of a queue. On an idle queue it long-polls for work, and returns `None`: call it again. A node
     /// cuts `wait` to 50 s.
     ///
     /// # Errors

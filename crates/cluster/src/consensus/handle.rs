@@ -111,6 +111,19 @@ impl Consensus {
         read_index::catch_up(&self.shared).await
     }
 
+    /// Makes the local replica safe to read: checks it, and catches up if the client wants that, or if this node may have served newer
+    /// data than it has. Returns whether it has caught up.
+    pub async fn prepare_read(&self, wants_latest: bool) -> Result<bool, SubmitError> {
+        if !wants_latest {
+            self.check_readable().map_err(SubmitError::Unavailable)?;
+        }
+        let must_catch_up = wants_latest || self.reads_may_go_back();
+        if must_catch_up {
+            self.catch_up_with_latest().await?;
+        }
+        Ok(must_catch_up)
+    }
+
     /// Sends a call about a worker's lease to the leader, once. Returns the output of the build if that is asked for.
     pub async fn call_lease(&self, attempt: Mark, call: LeaseCall) -> Result<Vec<u8>, SubmitError> {
         if self.leads() {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use http::{HeaderMap, header};
-use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
 use plimsoll_domain::ledger::validation::{CommitId, QueueName, RequestNumber};
@@ -161,13 +160,7 @@ async fn read<Value>(
     headers: &HeaderMap,
     read: impl Fn(&LocalState<'_>) -> Result<Value, LedgerError>,
 ) -> Result<Value, Status> {
-    let wants_latest = wants_latest(headers).map_err(status)?;
-    if !wants_latest {
-        queue.ledger.check_readable().map_err(|state| status(SubmitError::Unavailable(state)))?;
-    }
-    if wants_latest || queue.ledger.reads_may_go_back() {
-        queue.ledger.catch_up_with_latest().await.map_err(status)?;
-    }
+    queue.ledger.prepare_read(wants_latest(headers).map_err(status)?).await.map_err(status)?;
     queue.read(read).await.map_err(status)
 }
 

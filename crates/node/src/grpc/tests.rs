@@ -154,7 +154,7 @@ async fn connect(listener: &mpsc::Sender<DuplexStream>) -> DuplexStream {
 async fn until(what: &str, condition: impl AsyncFn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(600);
     while !condition().await {
-        assert!(Instant::now() < deadline, "waited in vain for: {what}");
+        assert!(Instant::now() < deadline, "timed out waiting for: {what}");
         sleep(Duration::from_secs(1)).await;
     }
 }

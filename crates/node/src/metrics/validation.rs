@@ -163,8 +163,7 @@ fn without_request_since(
 ) -> Result<Option<UnixNanos>, LedgerError> {
     let is_waiting = queue.has_free_slot() && of_head.is_none_or(|request| request.state == RequestState::Superseded);
     let Some(line) = queue.line.as_ref().filter(|_| is_waiting) else { return Ok(None) };
-    let Some(stored) = handle.ledger.ledger().event(&handle.settings.tenant, line.changed_by)? else { return Ok(None) };
-    Ok(Some(stored.event()?.origin.created_at))
+    Ok(handle.ledger.ledger().event(&handle.settings.tenant, line.changed_by)?.map(|event| event.origin.created_at))
 }
 
 /// It stays true during a retry, so that the alert does not flap.

@@ -39,7 +39,7 @@ pub(crate) enum Keep {
     Nothing,
 }
 
-/// An answer, whatever its status.
+/// A response with any status code.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,

@@ -37,7 +37,7 @@ pub(crate) struct QueueHandle {
     /// Notified by `Queues::follow` after this node has applied an event of the queue.
     pub(super) changes: watch::Sender<()>,
     /// Held by an ingest, so that callers at one node do not race.
-    pub(super) ingesting: Arc<Mutex<()>>,
+    pub(super) ingesting: Mutex<()>,
     /// Bounds the ingests that continue without their callers.
     pub(super) pending_ingests: Arc<Semaphore>,
     pub(super) stopping: watch::Receiver<bool>,

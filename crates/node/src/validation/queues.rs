@@ -10,7 +10,7 @@ use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::validation::QueueName;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::QUEUE_SUBJECT;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 
 use super::queue_handle::QueueHandle;
 use super::setup::QueueSetup;
@@ -43,7 +43,7 @@ impl Queues {
                 ledger: ledger.clone(),
                 blobs: blobs.cloned(),
                 changes: watch::Sender::new(()),
-                ingesting: Arc::default(),
+                ingesting: Mutex::default(),
                 pending_ingests: Arc::new(Semaphore::new(PENDING_INGESTS_MAX)),
                 stopping: stopping.clone(),
             };

@@ -112,10 +112,12 @@ impl Worker<'_> {
 
     /// An attempt that was granted to this worker, perhaps a moment ago at another node.
     async fn own_attempt(&self, path: AttemptPath) -> Result<(AttemptId, Attempt), QueueError> {
-        if path.read(self.queue).await?.is_none() {
+        let mut attempt = path.read(self.queue).await?;
+        if attempt.is_none() {
             self.queue.ledger.catch_up_with_latest().await?;
+            attempt = path.read(self.queue).await?;
         }
-        let attempt = path.read(self.queue).await?.filter(|attempt| attempt.lease == Some(self.lease));
+        let attempt = attempt.filter(|attempt| attempt.lease == Some(self.lease));
         let attempt = attempt.ok_or(Refusal::LeaseLost)?;
         Ok((AttemptId { request: path.request, mark: attempt.mark }, attempt))
     }

@@ -3,7 +3,7 @@
 //! Only the nodes decide that a lease is lost. A worker that cannot reach them keeps building and keeps its result, because a new leader
 //! gives every lease its whole duration again.
 //!
-//! The worker is no sandbox: a build can do whatever the worker's user can.
+//! Builds are not sandboxed: they run with the permissions of the worker's user.
 
 mod attempt;
 mod heartbeat;

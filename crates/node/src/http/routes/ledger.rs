@@ -122,14 +122,8 @@ impl<'a> Reading<'a> {
     async fn begin(app: &'a App, headers: &HeaderMap) -> Result<Self, ApiError> {
         let caller = app.authorize(headers, Scope::Read)?;
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
-        if !wants_latest {
-            ledger.check_readable().map_err(SubmitError::Unavailable)?;
-        }
-        if wants_latest || ledger.reads_may_go_back() {
-            ledger.catch_up_with_latest().await?;
-            return Ok(Self::of(ledger, caller, HeaderValue::from_static("0")));
-        }
-        Ok(Self::of(ledger, caller, age_of(ledger)))
+        let has_caught_up = ledger.prepare_read(wants_latest).await?;
+        Ok(Self::of(ledger, caller, if has_caught_up { HeaderValue::from_static("0") } else { age_of(ledger) }))
     }
 
     /// Reads what is here, where that can be done without a wait.
