@@ -27,7 +27,8 @@ fn no_file_holds_two_concepts() {
         let text = fs::read_to_string(root().join(&path)).unwrap();
         let lines = text.lines().take_while(|line| !line.starts_with("#[cfg(test)]")).count();
         let is_test = path.starts_with("tests/") || path.contains("/tests/") || path.ends_with("tests.rs");
-        if lines > LINES_MAX && !is_test && !path.ends_with("conformance.rs") {
+        let is_generated = text.starts_with("// This file is @generated");
+        if lines > LINES_MAX && !is_test && !is_generated && !path.ends_with("conformance.rs") {
             long.push(format!("{path}: {lines} lines"));
         }
     }

@@ -14,7 +14,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-/// The code that `build.rs` generates from `proto/stovepipe.proto`.
+/// `cargo tidy-up` generates this from `proto/stovepipe.proto`. The result is committed, so users need not build the generator.
 #[expect(
     unreachable_pub,
     unused_qualifications,
@@ -24,8 +24,8 @@ mod tests;
     reason = "it is generated"
 )]
 mod proto {
-    tonic::include_proto!("uber.submitqueue.stovepipe");
+    include!("../proto/stovepipe.rs");
 
     /// The schema, for reflection.
-    pub(super) const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");
+    pub(super) const DESCRIPTORS: &[u8] = include_bytes!("../proto/stovepipe.descriptors");
 }
