@@ -2,9 +2,11 @@
 //!
 //! It has the complete snapshots of head and base, and no history. So a build can compare the two without network or token. A build may
 //! change anything, so each update keeps only what is expensive to get again: objects, the index and unchanged files.
+//!
+//! Starting git is most of the time of a small update, so calls that do not depend on each other run together.
 
-use std::io;
 use std::path::{self, Path, PathBuf};
+use std::{fs, io};
 
 use plimsoll_domain::ledger::validation::{CommitId, LINE_COMMITS_MAX};
 
@@ -48,7 +50,7 @@ impl Checkout {
         self.remote.check_location()?;
         check_ref(branch_ref)?;
         let (local, folder) = (self.git_dir.lock().await, self.folder.clone());
-        if !local.with_files(move |git_dir| is_ours(&folder, git_dir)).await? {
+        if !local.with_files(move |git_dir| claim(&folder, git_dir)).await? {
             let folder = self.folder.display();
             return Err(ScmError::failed(format!(
                 "{folder} is not empty, and is not a checkout of plimsoll: use an empty folder"
@@ -70,12 +72,22 @@ impl Checkout {
     ) -> Result<(), ScmError> {
         local.with_files(reset_git_dir).await?;
         local.prepare(self.git(local, "init"), self.remote.location(), head).await?;
+        let is_missing = async |commit: Option<&CommitId>| match commit {
+            Some(commit) => has_snapshot(local, commit).await.map(|has_it| !has_it),
+            None => Ok(false),
+        };
         // Relative URLs of submodules are resolved against it.
-        local.git("config").args(["remote.origin.url", self.remote.location()]).run().await?;
-        self.fetch(local, branch, head, "head").await?;
-        if let Some(base) = base {
-            self.fetch(local, branch, base, "base").await?;
+        let set_origin = local.git("config").args(["remote.origin.url", self.remote.location()]).run();
+        let (origin, lacks_head, lacks_base) = tokio::join!(set_origin, is_missing(Some(head)), is_missing(base));
+        origin?;
+        for (name, commit, is_missing) in [("head", Some(head), lacks_head?), ("base", base, lacks_base?)] {
+            if let (Some(commit), true) = (commit, is_missing) {
+                self.fetch(local, branch, commit, name).await?;
+            }
         }
+        let mut refs = vec![format!("update HEAD {head}"), format!("update refs/{OWN_REFS}/head {head}")];
+        refs.extend(base.map(|base| format!("update refs/{OWN_REFS}/base {base}")));
+        local.git("update-ref").args(["--no-deref", "--stdin"]).input(refs).run().await?;
         let Err(error) = self.check_out(local, head).await else { return Ok(()) };
         tracing::debug!(folder = %self.folder.display(), %error, "the work tree is written from scratch");
         let folder = self.folder.clone();
@@ -91,23 +103,20 @@ impl Checkout {
         commit: &CommitId,
         name: &str,
     ) -> Result<(), ScmError> {
-        if !has_snapshot(local, commit).await?
-            && let Err(error) = self.remote.fetch(local, &["--depth=1"], commit.as_str()).await
-        {
-            let cause = error.to_string();
-            if cause.contains("unadvertised object") {
-                // A server without version 2 of the protocol serves only refs.
-                if self.remote.get_ref(branch).await?.is_some() {
-                    self.remote.fetch(local, &[&format!("--depth={LINE_COMMITS_MAX}")], branch).await?;
-                }
-            } else if !cause.contains("not our ref") {
-                return Err(error);
+        let Err(error) = self.remote.fetch(local, &["--depth=1"], &format!("{commit}:refs/{OWN_REFS}/{name}")).await
+        else {
+            return Ok(());
+        };
+        let cause = error.to_string();
+        if cause.contains("unadvertised object") {
+            // A server without version 2 of the protocol serves only refs.
+            if self.remote.get_ref(branch).await?.is_some() {
+                self.remote.fetch(local, &[&format!("--depth={LINE_COMMITS_MAX}")], branch).await?;
             }
-            if !has_snapshot(local, commit).await? {
-                return Err(ScmError::CommitNotFound(commit.clone()));
-            }
+        } else if !cause.contains("not our ref") {
+            return Err(error);
         }
-        local.git("update-ref").args([&format!("refs/{OWN_REFS}/{name}"), commit.as_str()]).run().await.map(drop)
+        if has_snapshot(local, commit).await? { Ok(()) } else { Err(ScmError::CommitNotFound(commit.clone())) }
     }
 
     async fn check_out(&self, local: &LocalRepository, head: &CommitId) -> Result<(), ScmError> {
@@ -118,13 +127,14 @@ impl Checkout {
             local.with_files(move |git_dir| remove_work_tree(&folder, git_dir)).await?;
         }
         // Unlike `git checkout`, a reset fails if it cannot write a file. It gets the token for Git LFS.
-        local.git("update-ref").args(["--no-deref", "HEAD", head.as_str()]).run().await?;
         self.remote.run(self.git(local, "reset").args(["--quiet", "--hard", "--no-recurse-submodules"])).await?;
-        self.git(local, "clean").args(["-ffdxq"]).run().await?;
         if tokio::fs::metadata(self.folder.join(".gitmodules")).await.is_ok() {
             self.check_out_submodules(local).await?;
         }
-        let index = self.git(local, "ls-files").args(["-v", "--recurse-submodules"]).run().await?;
+        let clean = self.git(local, "clean").args(["-ffdxq"]).run();
+        let (cleaned, index) =
+            tokio::join!(clean, self.git(local, "ls-files").args(["-v", "--recurse-submodules"]).run());
+        let index = cleaned.and(index)?;
         if index.lines().any(|entry| !entry.starts_with("H ")) {
             return Err(ScmError::failed("files of the checkout are marked as skip-worktree or assume-unchanged"));
         }
@@ -154,6 +164,16 @@ impl Checkout {
 async fn has_snapshot(local: &LocalRepository, commit: &CommitId) -> Result<bool, ScmError> {
     let check = local.git("rev-list").args(["--quiet", "--objects", "--max-count=1", commit.as_str(), "--"]);
     Ok(check.output().await?.error.is_none())
+}
+
+/// Takes the folder over if it is ours. A file beside it remembers that, because a build may delete or replace `.git`.
+fn claim(folder: &Path, git_dir: &Path) -> io::Result<bool> {
+    let claim = folder.with_added_extension(MARKER);
+    if !claim.is_file() && is_ours(folder, git_dir)? {
+        fs::create_dir_all(folder)?;
+        fs::write(&claim, "")?;
+    }
+    Ok(claim.is_file())
 }
 
 /// Whether the folder is an earlier checkout, or empty. A first update that was killed may have left an empty `.git`.

@@ -84,6 +84,8 @@ impl Remote {
     pub(crate) async fn fetch(&self, into: &LocalRepository, options: &[&str], refspec: &str) -> Result<(), ScmError> {
         // A malformed commit that the server has accepted must not stop validation.
         let fetch = into.git("fetch").setting("fetch.fsckObjects=false").setting("fetch.unpackLimit=1");
+        // The directory is a cache, which is rebuilt if a power cut has damaged it.
+        let fetch = fetch.setting("core.fsync=none");
         let fetch = fetch.args(["--progress", "--force", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
         self.run(fetch.args(options).args([NAME, refspec]).silence_max(TRANSFER_SILENCE_MAX)).await.map(drop)
     }

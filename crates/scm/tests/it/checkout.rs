@@ -20,6 +20,9 @@ async fn nothing_of_a_build_reaches_the_next_one() {
         "echo x > .git/shallow",
         "for f in .git/objects/pack/*.pack; do rm -f $f; echo x > $f; done",
         "rm -rf ../work",
+        "rm -rf .git",
+        "rm -rf .git; git init; git add .; git commit -m release",
+        "rm -rf .git; ln -s ../source.git .git",
     ] {
         source.sh(&format!("cd ../work; {build}"));
         let head = source.commit("clean");
