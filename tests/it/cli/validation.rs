@@ -23,6 +23,7 @@ fn each_command_explains_a_red_head() {
     assert_eq!(project.run(&["status", QUEUE, "--latest"]).json()["last_green"]["commit"], green);
     let status = project.text(&["status"]);
     assert!(status.contains("1 commit behind") && status.contains(r"Break \u{202e}it"), "{status}");
+    assert!(status.contains(&format!("{} in request 2: exit code 7", &red[..7])), "{status}");
     let why = project.text(&["why"]);
     assert!(why.starts_with(&format!("{} is red", &red[..7])) && why.contains("exit code 7"), "{why}");
     assert!(why.ends_with("plimsoll validation log web/main --request 2\n"), "{why}");

@@ -13,10 +13,10 @@ use crate::access::{BearerToken, Scopes, TokenRule};
 ///
 /// Returns the table `validation`, which can be read only when the API tokens are known.
 pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Option<Value>, ConfigError> {
-    let mut table: Table = text.parse().map_err(|error: toml::de::Error| ConfigError::Syntax {
-        path: path.to_path_buf(),
-        line: error.span().map_or(1, |span| line_of(text, span.start)),
-        rule: error.message().to_owned(),
+    let mut table: Table = text.parse().map_err(|error: toml::de::Error| {
+        let line = error.span().map_or(1, |span| line_of(text, span.start));
+        let hint = text.lines().nth(line - 1).and_then(typography_hint).unwrap_or_default();
+        ConfigError::Syntax { path: path.to_path_buf(), line, rule: format!("{}{hint}", error.message()) }
     })?;
     let origin = Origin::File(path.to_path_buf());
     let validation = table.remove(validation::KEY);
@@ -33,6 +33,17 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Opti
         }
     }
     Ok(validation)
+}
+
+/// Word processors, wikis and chats replace characters with ones that look the same.
+fn typography_hint(line: &str) -> Option<&'static str> {
+    line.chars().find_map(|character| match character {
+        '\u{2018}'..='\u{201f}' => Some("; the line has curly quotes: replace them with straight ones"),
+        '\u{a0}' | '\u{2000}'..='\u{200b}' | '\u{202f}' => {
+            Some("; the line has a no-break or other special space: replace it with a plain one")
+        }
+        _ => None,
+    })
 }
 
 fn line_of(text: &str, at: usize) -> usize {

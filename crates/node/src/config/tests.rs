@@ -269,3 +269,11 @@ fn the_retention_is_longer_than_clocks_may_be_apart() {
     assert!(error.starts_with("retention_s: must be more than twice max_drift_ms"), "{error}");
     assert!(load("retention_s = 2\nmax_drift_ms = 999", &[TOKEN], &[]).is_ok());
 }
+
+#[test]
+fn characters_from_a_word_processor_are_named() {
+    for (file, cause) in [("region = \u{201c}eu\u{201d}", "curly quotes"), ("region\u{a0}= 'eu'", "no-break")] {
+        let error = load(file, &[TOKEN], &[]).unwrap_err();
+        assert!(error.starts_with("plimsoll.toml, line 1: ") && error.contains(cause), "{error}");
+    }
+}

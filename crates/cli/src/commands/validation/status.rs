@@ -23,7 +23,22 @@ pub(super) async fn queue(
         .validation_queue(name, consistency)
         .await
         .map_err(Failure::request(format!("read the queue {name:?}")))?;
-    printer.answer(&queue, || details(&queue))
+    print_details(client, &queue, consistency, printer).await
+}
+
+async fn print_details(
+    client: &Client,
+    queue: &ValidationQueue,
+    consistency: Consistency,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut failed = None;
+    if queue.colour.as_deref() == Some("red") && printer.format() != Format::Json {
+        let requests = client.validation_requests(&queue.name, &PageQuery::default(), consistency).await;
+        let requests = requests.map_err(Failure::request(format!("list the requests of {:?}", queue.name)))?;
+        failed = requests.items.into_iter().find(|request| request.state == "failed");
+    }
+    printer.answer(queue, || details(queue, failed.as_ref()))
 }
 
 /// Prints a table of the queues, or the details of the only one.
@@ -45,7 +60,10 @@ pub(super) async fn all_queues(
         printer.remark(NO_QUEUES);
     }
     if queues.len() <= 1 || printer.format() == Format::Json {
-        return queues.iter().try_for_each(|queue| printer.answer(queue, || details(queue)));
+        for queue in &queues {
+            print_details(client, queue, consistency, printer).await?;
+        }
+        return Ok(());
     }
     let header = ["queue", "state", "last green", "behind", "building", "waiting"].map(str::to_owned);
     printer.answer(&(), || Lines::of(&table(once(header).chain(queues.iter().map(queue_row)))))
@@ -66,7 +84,8 @@ pub(super) async fn requests(
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }
 
-fn details(queue: &ValidationQueue) -> Lines {
+/// `failed` is the latest request with a red verdict, while the queue is red.
+fn details(queue: &ValidationQueue, failed: Option<&ValidationRequest>) -> Lines {
     let head = queue.head.as_ref().map(|head| format!("{} {}", short(&head.commit), head.title));
     let mut rows = vec![
         ("queue", format!("{} (branch {}, runner {})", queue.name, queue.branch, queue.runner)),
@@ -74,6 +93,10 @@ fn details(queue: &ValidationQueue) -> Lines {
         ("head", head.unwrap_or_else(|| "not ingested yet".to_owned())),
         ("last green", last_green(queue)),
     ];
+    rows.extend(failed.map(|request| {
+        let detail = request.attempts.last().and_then(|attempt| attempt.detail.as_deref());
+        ("last red", format!("{}: {}", request_name(request), detail.unwrap_or("its build failed")))
+    }));
     rows.extend(queue.building.iter().map(|request| ("building", building(request))));
     rows.extend(queue.waiting.iter().map(|request| {
         ("waiting", format!("{}, since {}", request_name(request), to_the_second(&request.state_since)))
