@@ -358,7 +358,12 @@ impl Cluster {
         }
     }
 
-    fn list(&self, number: u8, path: &str) -> Vec<Value> {
+    /// All pages of a list.
+    ///
+    /// # Panics
+    /// If the node does not answer with 200.
+    #[must_use]
+    pub fn list(&self, number: u8, path: &str) -> Vec<Value> {
         let mut items = Vec::new();
         let mut next = String::new();
         loop {

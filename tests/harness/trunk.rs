@@ -4,12 +4,14 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::cli::{self, finish, text};
+use crate::clock::Clock;
 use crate::cluster::until;
 use crate::node::{Answer, Node, Start};
 
@@ -21,6 +23,7 @@ pub const QUEUE: &str = "/validation/queues/web%2Fmain";
 pub struct Trunk {
     nodes: Vec<Option<Node>>,
     hosts: Vec<String>,
+    clock: OnceLock<Clock>,
     folder: TempDir,
 }
 
@@ -35,7 +38,8 @@ impl Trunk {
     /// An empty repository without nodes.
     #[must_use]
     pub fn empty() -> Self {
-        let trunk = Self { nodes: Vec::new(), hosts: Vec::new(), folder: tempfile::tempdir().expect("a folder") };
+        let folder = tempfile::tempdir().expect("a folder");
+        let trunk = Self { nodes: Vec::new(), hosts: Vec::new(), clock: OnceLock::new(), folder };
         fs::create_dir(trunk.path("web")).expect("a new folder");
         trunk.git(&["init", "--initial-branch", "main"]);
         trunk
@@ -80,7 +84,15 @@ impl Trunk {
         if peers.len() > 1 {
             start = start.arguments(&["--peer-listen", &peers[number], "--seed", &peers.join(",")]);
         }
+        if let Some(clock) = self.clock.get() {
+            start = clock.given_to(start);
+        }
         self.nodes[number] = Some(start.start().expect("the node starts"));
+    }
+
+    /// The wall clock of the nodes that are started after the first call.
+    pub fn clock(&self) -> &Clock {
+        self.clock.get_or_init(|| Clock::new(&self.path("clock")))
     }
 
     /// Kills a node.
@@ -182,6 +194,12 @@ impl Trunk {
     #[must_use]
     pub fn worker(&self, script: &str) -> Command {
         let urls: Vec<String> = self.hosts.iter().map(|host| format!("http://{host}:17171")).collect();
+        self.worker_at(&urls, script)
+    }
+
+    /// The same for nodes that were started elsewhere.
+    #[must_use]
+    pub fn worker_at(&self, urls: &[String], script: &str) -> Command {
         let mut worker = cli::command(&urls.join(","), &["validation", "worker", "web/main", "--dir"]);
         worker.arg(self.path("worker")).args(["--", "sh", "-c", script]).env("TEST", self.folder.path());
         worker

@@ -5,6 +5,7 @@
 //! nobody posted, no status has come back over a later one, and nobody was told that a ref is unknown which was known.
 
 mod answers;
+mod builds;
 mod clocks;
 mod cuts;
 mod disks;

@@ -1,11 +1,14 @@
 //! How soon an ingested head is built, and what idle branches cost.
 
-use std::thread::sleep;
+use std::fmt::Write as _;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
+use plimsoll_domain::ledger::validation::LINE_COMMITS_MAX;
 use plimsoll_tests::cli::Background;
 use plimsoll_tests::cluster::{until, until_every};
-use plimsoll_tests::trunk::Trunk;
+use plimsoll_tests::trunk::{Trunk, send};
+use serde_json::json;
 
 use crate::median;
 use crate::process::processor_with_children;
@@ -20,6 +23,7 @@ const IDLE: Duration = Duration::from_secs(60);
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     plimsoll_tests::machine::command("git", &["--version"])?;
     latency(table);
+    rewrite(table);
     table.at_most(
         "1,000 idle branches of 10 repositories: the node with its git",
         1.0,
@@ -45,6 +49,31 @@ fn latency(table: &mut Table) {
     }
     table.row("an ingest of a new head at one of three nodes, median", format!("{} ms", digits(median(answered))));
     table.at_most("from that call until a worker's command runs in its checkout", 100.0, median(running), "ms");
+}
+
+/// A force push that replaces the whole line removes all its rows in one event.
+fn rewrite(table: &mut Table) {
+    let trunk = Trunk::start(3, "runner = 'fake'\npoll_s = 0");
+    let replace_history = |title: &str| {
+        let mut import = "reset refs/heads/main\n".to_owned();
+        for _ in 0..LINE_COMMITS_MAX {
+            let committer = "committer test <test@example.com> 1776000000 +0000";
+            let _ = writeln!(import, "commit refs/heads/main\n{committer}\ndata {}\n{title}", title.len());
+        }
+        trunk.git_with(&["fast-import", "--quiet", "--force"], &import);
+        trunk.ingest();
+    };
+    replace_history("Before");
+    let mut longest = Duration::ZERO;
+    thread::scope(|scope| {
+        let rewriting = scope.spawn(|| replace_history("After"));
+        for number in (0_u64..).take_while(|_| !rewriting.is_finished()) {
+            let began = Instant::now();
+            send(trunk.node(), "PUT", &format!("/directives/{number}"), &json!({"goal": "Log in."}));
+            longest = longest.max(began.elapsed());
+        }
+    });
+    table.row("longest write of the ledger while 10,000 commits are rewritten", format!("{} ms", longest.as_millis()));
 }
 
 fn idle_percent(repositories: usize) -> f64 {

@@ -1,10 +1,11 @@
-//! Load on both planes at once, and packages, while one node after another is struck.
+//! Load on both planes at once, with packages and validation, while one node after another is struck.
 
 use plimsoll_tests::cluster::Cluster;
 use plimsoll_tests::disk::Disk;
 use plimsoll_tests::history::History;
 use plimsoll_tests::machine::rounds;
 
+use super::builds::Builds;
 use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
 use super::load::{PAUSE, under_load};
 use super::pushes::{self, Pushes};
@@ -55,7 +56,9 @@ impl Blow {
 #[test]
 fn both_planes_go_on_while_one_node_after_another_is_struck() {
     let test = "both planes under load";
-    let Some(cluster) = cluster(test, &["eu", "us", "ap"], &pushes::SETTINGS) else { return };
+    let builds = Builds::new();
+    let settings = [&pushes::SETTINGS[..], &builds.settings()].concat();
+    let Some(cluster) = cluster(test, &["eu", "us", "ap"], &settings) else { return };
     let Some(disks) = disks(test, &cluster, DISK_MEBIBYTES) else { return };
     cluster.start_all();
     form(&cluster);
@@ -68,6 +71,7 @@ fn both_planes_go_on_while_one_node_after_another_is_struck() {
                 let struck = if (round + round / 4) % 2 == 0 { leader } else { leader % 3 + 1 };
                 let disk = disks[usize::from(struck) - 1];
                 pushes.damage(&cluster, DAMAGED);
+                Builds::damage_mirror(&cluster, leader);
                 blow.strike(&cluster, struck, disk);
                 written.more(10);
                 load.more(cluster.numbers().filter(|number| *number != struck), 20);
@@ -78,8 +82,9 @@ fn both_planes_go_on_while_one_node_after_another_is_struck() {
             }
         });
     };
-    written.meanwhile(&cluster, || pushes.meanwhile(&cluster, strike));
+    builds.meanwhile(&cluster, || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, strike)));
     comes_to_rest(&cluster, &history);
     written.check(&cluster);
     pushes.check(&cluster);
+    builds.check(&cluster);
 }

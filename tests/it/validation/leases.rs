@@ -69,3 +69,25 @@ fn a_request_that_no_worker_takes_is_given_up() {
     let why = trunk.wait_for(&push(&trunk, "A"), "given_up");
     assert_eq!(column(&why["request"]["attempts"], "outcome"), json!(vec!["not_started"; 4]));
 }
+
+#[test]
+fn a_clock_that_jumps_ends_neither_a_lease_nor_a_build() {
+    const DAY_MS: i64 = 86_400_000;
+    let mut trunk = Trunk::empty();
+    trunk.clock().set(0);
+    trunk.serve(1, &trunk.queue_table("main", "poll_s = 1"));
+    let _worker = Background::start(trunk.worker(HELD_BUILD));
+    for ahead_ms in [2 * DAY_MS, -2 * DAY_MS, 0] {
+        let commit = trunk.commit("A change");
+        trunk.wait_for(&commit, "building");
+        trunk.clock().set(ahead_ms);
+        // The poller and the supervisor have both run by the new clock when the next head waits.
+        let next = trunk.commit("The next change");
+        trunk.wait_for(&next, "waiting_for_slot");
+        for commit in [commit, next] {
+            release(&trunk, &commit);
+            let attempts = &trunk.wait_for(&commit, "green")["request"]["attempts"];
+            assert_eq!(column(attempts, "outcome"), json!(["succeeded"]), "{ahead_ms}");
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use plimsoll_tests::cli::{Background, text};
+use plimsoll_tests::cli::{Background, finish, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::machine;
 use serde_json::Value;
@@ -139,4 +139,16 @@ fn a_broken_worker_gives_no_verdict_and_leaves_the_next_attempt_to_another() {
     assert!(project.text(&["log"]).ends_with("-2\n"), "the first work tree is in use");
     broken.signal("TERM");
     assert!(broken.wait().success());
+}
+
+#[test]
+fn a_build_gets_no_secret_of_a_node_that_shares_the_worker_s_shell() {
+    let project = Project::start("");
+    project.push("First", "env");
+    let mut worker = project.command(&["worker", QUEUE, "--once", "--", "ci/test.sh"]);
+    worker
+        .envs(["PLIMSOLL_TOKENS", "PLIMSOLL_GITHUB_SECRETS", "PLIMSOLL_GITHUB_TOKENS"].map(|name| (name, "acme:hush")));
+    assert_eq!(finish(worker, "").json()["outcome"], "succeeded");
+    let log = project.text(&["log"]);
+    assert!(log.contains("STOVEPIPE_QUEUE=") && !log.contains("hush"), "{log}");
 }

@@ -159,3 +159,11 @@ fn a_webhook_has_its_own_name_and_selects_existing_queues() {
     refuses(&file("name = ''"), "webhook \"\": name: must ");
     refuses(&(file("") + &webhook("")), "webhook \"chat\": name: must be unique");
 }
+
+#[test]
+fn a_webhook_cannot_get_the_events_of_another_tenant_by_the_name_of_a_queue() {
+    let queues = queue("tenant = 'acme'") + &queue("tenant = 'other'");
+    let load = |lines| load_with("acme:0123456789abcdef,other:fedcba9876543210", &(queues.clone() + &webhook(lines)));
+    assert!(load("queues = ['web']").unwrap_err().contains("tenant: must be set"));
+    assert!(load("queues = ['web']\ntenant = 'acme'").is_ok());
+}

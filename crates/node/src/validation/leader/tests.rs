@@ -2,6 +2,7 @@
 
 mod fake_github;
 mod github_actions;
+mod ingest;
 mod node;
 mod server;
 mod webhooks;
