@@ -5,6 +5,7 @@
 //!
 //! Starting git is most of the time of a small update, so calls that do not depend on each other run together.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Path, PathBuf};
 use std::{fs, io};
 
@@ -169,11 +170,18 @@ async fn has_snapshot(local: &LocalRepository, commit: &CommitId) -> Result<bool
 /// Takes the folder over if it is ours. A file beside it remembers that, because a build may delete or replace `.git`.
 fn claim(folder: &Path, git_dir: &Path) -> io::Result<bool> {
     let claim = folder.with_added_extension(MARKER);
-    if !claim.is_file() && is_ours(folder, git_dir)? {
-        fs::create_dir_all(folder)?;
-        fs::write(&claim, "")?;
+    fs::create_dir_all(folder)?;
+    // Another folder may come to the same path, and even get the same inode.
+    let metadata = fs::metadata(folder)?;
+    let identity = format!("{} {:?}", metadata.ino(), metadata.created().ok());
+    if fs::read_to_string(&claim).is_ok_and(|claimed| claimed == identity) {
+        return Ok(true);
     }
-    Ok(claim.is_file())
+    let is_ours = is_ours(folder, git_dir)?;
+    if is_ours {
+        fs::write(&claim, identity)?;
+    }
+    Ok(is_ours)
 }
 
 /// Whether the folder is an earlier checkout, or empty. A first update that was killed may have left an empty `.git`.

@@ -49,7 +49,8 @@ async fn a_foreign_folder_is_not_cleaned() {
     for create in ["mkdir ../work", "git clone . ../work", "git worktree add ../work"] {
         let source = Source::new();
         let head = source.commit("a");
-        source.sh(&format!("{create}; touch ../work/notes"));
+        source.checkout().update(MAIN, &head, None).await.unwrap();
+        source.sh(&format!("mv ../work ../former; {create}; touch ../work/notes"));
         assert_fails(source.checkout().update(MAIN, &head, None).await, "is not empty");
         assert!(source.path("work/notes").exists());
     }
