@@ -48,6 +48,9 @@ Examples:
   Try it, with three nodes on this machine:
     $ plimsoll dev
 
+  See how far a pull request has come, and what it waits for:
+    $ plimsoll where acme/web#7
+
   Post the status of a spec, then read it:
     $ plimsoll post transition.json
     $ plimsoll get spec-login-flow

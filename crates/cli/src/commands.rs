@@ -2,7 +2,9 @@
 
 mod cluster;
 pub(crate) mod directive;
+pub(crate) mod environment;
 mod explain;
+mod gate;
 pub(crate) mod ledger;
 pub(crate) mod mirror;
 pub(crate) mod package;
@@ -13,6 +15,7 @@ mod read;
 mod tests;
 pub(crate) mod validation;
 mod watch;
+pub(crate) mod whereabouts;
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -44,7 +47,7 @@ const PATIENCE: RetryPolicy = RetryPolicy {
     attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
 };
 
-/// The timeout of one request of `validation wait`, whose `--timeout` is that of the whole wait.
+/// The timeout of one request of `validation wait` and `where`, whose `--timeout` is that of the whole wait.
 const WAIT_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a command.
@@ -77,6 +80,13 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
         DataCommand::Validation(ValidationCommand::Wait(_)) => {
             Global { timeout: WAIT_CHECK_TIMEOUT, ..global.clone() }.client(RetryPolicy::never(), notices)
         }
+        DataCommand::Where(arguments) if arguments.wait.is_some() => {
+            Global { timeout: WAIT_CHECK_TIMEOUT, ..global.clone() }.client(RetryPolicy::never(), notices)
+        }
+        DataCommand::Where(arguments) => {
+            let timeout = arguments.timeout.clamp(Duration::from_millis(1), WAIT_CHECK_TIMEOUT);
+            Global { timeout, ..global.clone() }.client(PATIENCE, notices)
+        }
         _ => global.client(PATIENCE, notices),
     }
 }
@@ -89,6 +99,12 @@ pub(crate) async fn ask(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     match command {
+        DataCommand::Where(arguments) => whereabouts::run(client, arguments, printer).await,
+        DataCommand::Deployed(arguments) => environment::deployed(client, arguments, printer).await,
+        DataCommand::Environments { pages, consistency } => {
+            environment::list(client, pages, *consistency, printer).await
+        }
+        DataCommand::Environment(arguments) => environment::run(client, arguments, printer).await,
         DataCommand::Post(post) => post::post(client, post, printer).await,
         DataCommand::Import(import) => import::import(client, import, global.token(), printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,

@@ -53,6 +53,21 @@ pub(crate) enum Failure {
         /// Why.
         detail: String,
     },
+    /// The change that a script waits for has not reached its step in time.
+    NotReached {
+        /// Why.
+        detail: String,
+    },
+    /// The change that a script waits for was closed or reverted.
+    Withdrawn {
+        /// Which of the two.
+        detail: String,
+    },
+    /// A script needs one change, and several match.
+    Ambiguous {
+        /// Which ones.
+        detail: String,
+    },
     /// Some lines of an import were refused, as was reported already.
     Lines(Exit),
     /// A server to measure cannot be reached, or stopped answering.
@@ -103,10 +118,12 @@ impl Failure {
             Self::Request { error, .. } => Exit::of_error(error),
             Self::Config { .. } => Exit::Config,
             Self::Input(problem) => Exit::of_problem(problem),
-            Self::Missing { .. } | Self::Refused { .. } => Exit::Refused,
+            Self::Missing { .. } | Self::Refused { .. } | Self::Ambiguous { .. } => Exit::Refused,
             Self::Lines(exit) => *exit,
-            Self::Red { .. } => Exit::Conflict,
-            Self::Passing { .. } | Self::NotGreen { .. } | Self::Unreachable(_) => Exit::Transient,
+            Self::Red { .. } | Self::Withdrawn { .. } => Exit::Conflict,
+            Self::Passing { .. } | Self::NotGreen { .. } | Self::NotReached { .. } | Self::Unreachable(_) => {
+                Exit::Transient
+            }
             Self::ClosedPipe => Exit::Done,
             Self::Other(_) => Exit::Other,
         }
@@ -138,9 +155,13 @@ impl Failure {
             Self::Config { detail } => format!("{detail}\n  See: plimsoll --help"),
             Self::Input(problem) => format!("{}\n  problem: {}", problem.detail, problem.kind),
             Self::Passing { detail } => format!("{detail}\n  This can be temporary: try again."),
-            Self::Missing { detail } | Self::Refused { detail } | Self::Red { detail } | Self::NotGreen { detail } => {
-                detail.clone()
-            }
+            Self::Missing { detail }
+            | Self::Refused { detail }
+            | Self::Red { detail }
+            | Self::NotGreen { detail }
+            | Self::NotReached { detail }
+            | Self::Withdrawn { detail }
+            | Self::Ambiguous { detail } => detail.clone(),
             Self::Unreachable(unreachable) => unreachable.to_string(),
             Self::Lines(_) | Self::ClosedPipe => return None,
             Self::Other(error) => format!("{error:#}"),
@@ -183,6 +204,11 @@ impl Failure {
             Self::Refused { detail } => own("refused", "The command was rejected as unsafe", detail.clone()),
             Self::Red { detail } => own("red", "The commit is red", detail.clone()),
             Self::NotGreen { detail } => own("not-green", "The commit has not become green in time", detail.clone()),
+            Self::NotReached { detail } => {
+                own("not-reached", "The change has not reached the step in time", detail.clone())
+            }
+            Self::Withdrawn { detail } => own("withdrawn", "The change was closed or reverted", detail.clone()),
+            Self::Ambiguous { detail } => own("ambiguous", "Several changes match", detail.clone()),
             Self::Missing { detail } => own("missing", "Not found", detail.clone()),
             Self::Unreachable(unreachable) => own("unreachable", UNREACHABLE, unreachable.to_string()),
             Self::Lines(_) | Self::ClosedPipe => return None,

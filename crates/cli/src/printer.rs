@@ -92,7 +92,7 @@ impl Notices {
     }
 
     /// Writes a remark for people; programs get none.
-    fn remark(&self, text: impl Into<Lines>) {
+    pub(crate) fn remark(&self, text: impl Into<Lines>) {
         if self.format == Format::Text {
             self.write(&text.into().to_string());
         }

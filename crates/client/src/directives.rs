@@ -7,7 +7,7 @@ use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
 use http::{HeaderValue, Method};
 use plimsoll_wire::http::v1::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveWritten,
-    PatchDirective, PullRequestReport, PutDirective,
+    PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
 };
 use serde::Serialize;
 
@@ -158,6 +158,14 @@ impl Client {
         let report = PullRequestReport { pr_url: url.to_owned(), pr_state: state.to_owned() };
         self.call_json(&self.write(Method::PUT, "/pull-requests/state", &report, VersionPrecondition::NotReplaced))
             .await
+    }
+
+    /// The same, with the commit that has merged the pull request if there is one.
+    ///
+    /// # Errors
+    /// As of [`Client::report_pull_request`].
+    pub async fn put_pull_request_state(&self, report: &PutPullRequestState) -> Result<PutPullRequestState, Error> {
+        self.call_json(&self.write(Method::PUT, "/pull-requests/state", report, VersionPrecondition::NotReplaced)).await
     }
 
     pub(crate) async fn read<Body: serde::de::DeserializeOwned>(

@@ -51,6 +51,7 @@ mod directives;
 mod endpoint;
 mod endpoint_choice;
 mod endpoint_pool;
+mod environments;
 mod error;
 mod events;
 mod lines;
@@ -66,6 +67,7 @@ mod transport;
 mod unique_id;
 mod uploads;
 mod validation;
+mod whereabouts;
 
 pub use batch::{BATCH_LINES_MAX, BatchFailure};
 pub use builder::Builder;

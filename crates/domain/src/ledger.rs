@@ -8,6 +8,7 @@
 //! more about it. Each product of the ledger has a module:
 //!
 //! - [`directives`]: texts, with a frozen revision for each pull request.
+//! - [`environments`]: which package or commit runs where.
 //! - [`packages`]: sets of files that are closed, and then named by one digest.
 //! - [`validation`]: branches whose commits are built, and their verdicts.
 
@@ -15,6 +16,7 @@ mod clock;
 mod command;
 mod decide;
 pub mod directives;
+pub mod environments;
 mod event;
 mod fold;
 mod numbers;

@@ -9,6 +9,7 @@
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
+//! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
 pub mod clock;
@@ -22,3 +23,4 @@ pub mod projection;
 pub mod skew;
 pub mod split_mix;
 pub mod timestamp;
+pub mod whereabouts;

@@ -36,6 +36,7 @@ mod running_node;
 pub mod shared_storage;
 mod tasks;
 pub mod validation;
+mod whereabouts;
 
 #[expect(deprecated, reason = "the module stays for programs that use it")]
 pub use deprecated::afresh;

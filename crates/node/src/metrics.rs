@@ -253,6 +253,12 @@ impl Metrics {
         .value(body_bytes);
     }
 
+    /// Appends how far the index from pull requests to artifacts is behind.
+    pub(crate) fn render_index_lag(text: &mut String, facts: u64) {
+        let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";
+        gauge(text, "plimsoll_where_index_lag_facts", help).value(facts);
+    }
+
     /// Appends the metrics of validation queues, their webhooks, and the gRPC API.
     pub(crate) async fn render_validation(&self, text: &mut String, queues: &Queues) {
         validation::render_queues(queues, text).await;

@@ -23,7 +23,7 @@ use crate::http::server::{self, Server};
 use crate::https::{self, Https};
 use crate::metrics::Metrics;
 use crate::rate_limits::RateLimits;
-use crate::tasks::background::{Background, start_github, start_packages, start_validation, watch_disk};
+use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
 use crate::tasks::purging;
@@ -90,6 +90,7 @@ impl Node {
             github: options.github,
             packages: options.packages,
             queues,
+            indexes: start_indexes(&mut background, &projections),
             metrics: metrics.with_webhooks(validation.webhooks),
             draining: Arc::default(),
             log_lines_lost: environment.log_lines_lost,

@@ -12,7 +12,9 @@
 mod applying;
 mod directives;
 mod disk;
+mod environments;
 mod layout;
+mod merges;
 mod packages;
 mod reading;
 mod renewing;

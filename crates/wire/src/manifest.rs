@@ -116,6 +116,7 @@ mod tests {
             retention_class: RetentionClass::parse("transient").unwrap(),
             expires_at: None,
             hold: None,
+            environments: 0,
             files_until: None,
             metadata,
             files,

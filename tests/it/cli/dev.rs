@@ -105,7 +105,7 @@ fn it_shows_the_main_job_and_what_it_prints_can_be_done() {
     let answers: Vec<_> = printed.lines().filter_map(|line| line.strip_prefix("  ")?.parse::<u16>().ok()).collect();
     assert_eq!(answers, [201, 200, 409, 200], "{printed}");
     assert!(printed.contains("848 transitions accepted") && printed.contains("unknown-pending-ref"), "{printed}");
-    for step in 1..=10 {
+    for step in 1..=11 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
     }
     for side in ["eu  approved ", "us  approved ", "ap  changes_requested "] {
@@ -132,15 +132,22 @@ fn a_program_reads_the_show_line_by_line() {
     assert_eq!(tokens(&lines), [1, 2, 1], "one state, then two while a node is cut off, then one");
     let healed = lines.iter().rfind(|line| line["equal"].is_object()).expect("it tells that they are equal");
     assert_eq!(healed["equal"]["facts"], 848 + 3);
-    for url in dev.urls() {
-        assert_eq!(dev.status(&url)["digest"], healed["equal"]["digest"], "{url}");
-    }
+    let states = || dev.urls().into_iter().map(|url| dev.status(&url)["digest"].to_string()).collect::<BTreeSet<_>>();
+    dev.until("the nodes are equal", || states().len() == 1);
     let validation = lines.iter().find(|line| line["shows"] == "validation").unwrap();
     let red = &validation["why"]["request"];
     assert!(red["state"] == "failed" && red["title"] == "Shorten the login code (#2)", "{red}");
     let last_green = ["eu", "us", "ap"].map(|region| json!({"region": region, "commit": red["base"]}));
     assert_eq!(validation["last_green"], json!(last_green));
-    assert!(dev.run(&dev.urls()[2], &["validation", "log"]).answers.contains("needs 6 digits"));
+    let log = dev.run(&dev.urls()[2], &["validation", "log", "--request", &red["number"].to_string()]);
+    assert!(log.answers.contains("needs 6 digits"), "{log:?}");
+
+    let whereabouts = lines.iter().filter(|line| line["shows"] == "where" && line["answer"].is_object());
+    let seen = |line: &Value| {
+        json!([line["answer"]["cut_off"], line["answer"]["waiting_for"]["kind"], line["answer"]["waiting_for"]["name"]])
+    };
+    let expected = [json!([true, "merge", null]), json!([false, "environment", "us-production"])];
+    assert_eq!(whereabouts.map(seen).collect::<Vec<_>>(), expected);
     dev.ends_with("TERM");
 }
 

@@ -8,14 +8,56 @@ use clap::{Args, Subcommand};
 use plimsoll_client::Consistency;
 
 use crate::commands::directive::DirectiveCommand;
+use crate::commands::environment::{DeployedArguments, EnvironmentArguments};
 use crate::commands::ledger::{EventsArguments, LedgerCommand};
 use crate::commands::mirror::MirrorArguments;
 use crate::commands::package::{ManifestArguments, PackagesArguments, PushArguments};
 use crate::commands::validation::ValidationCommand;
+use crate::commands::whereabouts::WhereArguments;
 
 /// A command that sends requests to a node.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DataCommand {
+    /// Show how far a change has come, and what it waits for
+    ///
+    /// The steps are: asked for, tracked, merged, validated, packaged, running. One that is not configured or not known is left out. If
+    /// several things match, the command lists them.
+    ///
+    /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0
+    /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted or is red with --fail-on-red, and 5 if several
+    /// things match.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll where https://github.com/acme/web/pull/7
+  $ plimsoll where 4f1c2e9
+  $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
+    Where(WhereArguments),
+    /// Report that a package or a commit now runs in an environment
+    ///
+    /// This is the last line of a deploy job; Plimsoll deploys nothing itself. The package, and the two that ran there before it, do not
+    /// expire.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll deployed blake3:013c… --to eu-production --link https://eu.acme.example
+  $ plimsoll deployed acme/web@4f1c2e9 --to staging")]
+    Deployed(DeployedArguments),
+    /// List the environments, with what runs in each
+    #[command(after_help = "\
+Example:
+  $ plimsoll environments")]
+    Environments {
+        #[command(flatten)]
+        pages: PageArguments,
+        #[command(flatten)]
+        consistency: ConsistencyArguments,
+    },
+    /// Show an environment or its history, or delete it
+    #[command(after_help = "\
+Examples:
+  $ plimsoll environment eu-production
+  $ plimsoll environment eu-production --history --limit 3
+  $ plimsoll environment preview-7 --delete")]
+    Environment(EnvironmentArguments),
     /// Post a transition: the new status of an artifact
     ///
     /// It is safe to post the same transition again, also at another node. A node recognises its `transition_id` while the artifact

@@ -12,6 +12,7 @@ use super::Arguments;
 /// The names of the commands, under the headings of `--help`.
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
+    ("Changes and environments", &["where", "deployed", "environments", "environment"]),
     ("Statuses", &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "import", "mirror"]),
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),
@@ -44,7 +45,7 @@ fn template(command: &clap::Command) -> String {
             let about = command.find_subcommand(name).and_then(clap::Command::get_about);
             let about = about.map(ToString::to_string).unwrap_or_default();
             // Writing to a string cannot fail.
-            let _ = writeln!(template, "  {literal}{name:<11}{literal:#}  {about}");
+            let _ = writeln!(template, "  {literal}{name:<12}{literal:#}  {about}");
         }
     }
     template.push_str("\nFor the options and examples of a command, run `plimsoll help COMMAND`.\n");
@@ -70,7 +71,7 @@ mod tests {
         let (short, long) = (command().render_help().to_string(), command().render_long_help().to_string());
         for help in [short, long] {
             assert!(help.starts_with("Plimsoll stores"), "{help}");
-            assert!(help.contains("\nCluster:\n  status       Show a node"), "{help}");
+            assert!(help.contains("\nCluster:\n  status        Show a node"), "{help}");
             assert!(help.contains("--url <URL>") && help.contains("Exit codes:"), "{help}");
             assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
         }

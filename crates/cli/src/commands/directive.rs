@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use plimsoll_client::wire::http::v1::{
-    DirectiveRevision, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
+    DirectiveRevision, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective, PutPullRequestState,
 };
 use plimsoll_client::{Client, Consistency, PageQuery, VersionPrecondition};
 use serde_json::json;
@@ -101,13 +101,17 @@ Example:
     },
     /// Report the state of a pull request
     #[command(after_help = "\
-Example:
-  $ plimsoll directive report https://github.com/acme/web/pull/7 merged")]
+Examples:
+  $ plimsoll directive report https://github.com/acme/web/pull/7 closed
+  $ plimsoll directive report $MERGE_REQUEST_URL merged --merge-commit $CI_COMMIT_SHA")]
     Report {
         /// The URL of the pull request.
         pr_url: String,
         /// The state: open, closed or merged.
         state: String,
+        /// The full id of the commit that has merged it, so that `plimsoll where` finds it on its branch.
+        #[arg(long, value_name = "COMMIT")]
+        merge_commit: Option<String>,
     },
 }
 
@@ -159,8 +163,13 @@ pub(super) async fn run(client: &Client, command: &DirectiveCommand, printer: &m
             retired.map_err(Failure::request(format!("retire {id:?}")))?;
             printer.answer(&json!({"id": id, "retired": true}), || format!("retired {id}"))
         }
-        DirectiveCommand::Report { pr_url, state } => {
-            let known = client.report_pull_request(pr_url, state).await;
+        DirectiveCommand::Report { pr_url, state, merge_commit } => {
+            let report = PutPullRequestState {
+                pr_url: pr_url.clone(),
+                pr_state: state.clone(),
+                merge_commit: merge_commit.clone(),
+            };
+            let known = client.put_pull_request_state(&report).await;
             let known = known.map_err(Failure::request(format!("report the state of {pr_url}")))?;
             printer.answer(&known, || format!("{} is {}", known.pr_url, known.pr_state))
         }

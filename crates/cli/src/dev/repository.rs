@@ -54,13 +54,18 @@ impl Repository {
         self.folder.with_file_name("demo-worker")
     }
 
+    /// The number of the next pull request.
+    pub(super) async fn next_pull_request(&self) -> anyhow::Result<u64> {
+        Ok(self.git(&["rev-list", "--count", "--all"]).await?.trim().parse::<u64>()? + 1)
+    }
+
     /// Commits the setting like the squash merge of the next pull request.
     pub(super) async fn merge(&self, title: &str, code_digits: u8) -> anyhow::Result<()> {
         fs::write(self.folder.join(TEST_FILE), TEST)?;
         fs::write(self.folder.join("login.conf"), format!("code_digits={code_digits}\n"))?;
-        let commits: u64 = self.git(&["rev-list", "--count", "--all"]).await?.trim().parse()?;
+        let number = self.next_pull_request().await?;
         self.git(&["add", "--all"]).await?;
-        self.git(&["commit", "--allow-empty", "--message", &format!("{title} (#{})", commits + 1)]).await.map(drop)
+        self.git(&["commit", "--allow-empty", "--message", &format!("{title} (#{number})")]).await.map(drop)
     }
 
     /// Runs git without the user's settings, which may sign commits or run hooks.

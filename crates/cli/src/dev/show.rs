@@ -5,6 +5,7 @@ mod ledger;
 mod package;
 mod together;
 mod validation;
+mod whereabouts;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -70,6 +71,7 @@ impl<'a> Stage<'a> {
             self.show_ledger().await?;
             self.show_package().await?;
             self.show_validation().await?;
+            self.show_whereabouts().await?;
         }
         self.leave_open()
     }
@@ -225,6 +227,8 @@ impl<'a> Stage<'a> {
             tries.push(format!("{program} --url {url} --token {SECRET} packages"));
         }
         if self.repository.is_some() {
+            tries.push(format!("{program} --url {other} --token {SECRET} where {ARTIFACT}"));
+            tries.push(format!("{program} --url {url} --token {SECRET} environments"));
             tries.push(format!("{program} --url {url} --token {SECRET} validation status"));
             tries.push(format!("{program} --url {other} --token {SECRET} validation log"));
         }

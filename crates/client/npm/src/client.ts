@@ -4,12 +4,13 @@ import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components } from "./generated/api.js";
 import { isJson, Nodes, type Options } from "./nodes.js";
-import { isProblem } from "./problem.js";
+import { isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
 export type Cursor = Schemas["Cursor"];
 export type Projection = Schemas["Projection"];
 export type TokenAndTime = Schemas["TokenAndTime"];
+export type Whereabouts = Schemas["Whereabouts"];
 
 /** The most artifacts whose cursors one request reads. */
 const CURSORS_MAX = 1_000;
@@ -74,6 +75,11 @@ export class Plimsoll {
     return (await this.request(method, path, ...given)).data as Data<M, Path>;
   }
 
+  /** How far a change has come, and what it waits for; `null` if nothing matches. */
+  where(of: string, signal?: AbortSignal): Promise<Whereabouts | null> {
+    return orNull(this.get("/where", { query: { of }, ...(signal && { signal }) }), "not-found");
+  }
+
   /** The cursor of an artifact; `null` if it is not projected. */
   cursor(artifact: string, signal?: AbortSignal): Promise<Cursor | null> {
     const query = { artifact_id: artifact };
@@ -114,11 +120,11 @@ function prepared(given: Call = {}): Call {
   return { ...given, header: { accept: "application/json, */*;q=0.5", ...given.header } };
 }
 
-async function orNull<Value>(asked: Promise<Value>): Promise<Value | null> {
+async function orNull<Value>(asked: Promise<Value>, absent: ProblemName = "not-projected"): Promise<Value | null> {
   try {
     return await asked;
   } catch (error) {
-    if (isProblem(error, "not-projected")) return null;
+    if (isProblem(error, absent)) return null;
     throw error;
   }
 }

@@ -55,6 +55,25 @@ test("what is not projected is told from what is no route", async () => {
   });
 });
 
+test("a change is followed from its merge to an environment", async () => {
+  const merge_commit = "4f1c2e9".padEnd(40, "0");
+  assert.equal(await plimsoll.where("acme/web#7"), null);
+  const body = { pr_url: "https://github.com/acme/web/pull/7", pr_state: "merged", merge_commit };
+  await plimsoll.put("/pull-requests/state", { body });
+  const path = { name: "eu/production" };
+  await plimsoll.put("/environments/{name}", { path, body: { commit: "acme/web@4f1c2e9" } });
+  const { steps } = await plimsoll.where("acme/web#7");
+  assert.deepEqual(
+    steps.map(({ state, name }) => [state, name]),
+    [
+      ["merged", null],
+      ["running", "eu/production"],
+    ],
+  );
+  await plimsoll.delete("/environments/{name}", { path });
+  assert.deepEqual((await plimsoll.get("/environments")).items, []);
+});
+
 test("an idempotency key is a UUID of version 7, and only a retry repeats it", async () => {
   const keys = [];
   const fetch = async (_, { headers }) => {

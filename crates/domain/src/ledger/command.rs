@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::text::TEXT_WITHIN_BYTES_MAX;
-use super::{directives, packages, validation};
+use super::{directives, environments, packages, validation};
+use crate::digester::Digester;
 use crate::id::{TenantId, check_plain, check_printable_ascii};
 use crate::newtype::text_newtype;
 
@@ -25,6 +26,19 @@ pub enum CommandId {
     Given(IdempotencyKey),
     /// A random id from the node that received the command. Only that node retries with it.
     Drawn(u128),
+}
+
+impl CommandId {
+    /// The id for a further command of the same request. A retry of the request gets the same one.
+    #[must_use]
+    pub fn next(&self) -> Self {
+        let mut digester = Digester::new("plimsoll next command id 1");
+        match self {
+            Self::Given(key) => digester.text(key.as_str()),
+            Self::Drawn(number) => digester.wide_number(*number),
+        }
+        Self::Drawn(digester.finish_128())
+    }
 }
 
 impl fmt::Debug for CommandId {
@@ -58,6 +72,14 @@ pub enum CommandBody {
     Packages(packages::Command),
     /// Concerns a validation queue.
     Validation(validation::Command),
+    /// Concerns an environment.
+    Environments(environments::Command),
+}
+
+impl From<environments::Command> for CommandBody {
+    fn from(command: environments::Command) -> Self {
+        Self::Environments(command)
+    }
 }
 
 impl From<directives::Command> for CommandBody {
@@ -86,6 +108,7 @@ impl CommandBody {
             Self::Directives(command) => command.digest(),
             Self::Packages(command) => command.digest(),
             Self::Validation(command) => command.digest(),
+            Self::Environments(command) => command.digest(),
         }
     }
 
@@ -94,7 +117,7 @@ impl CommandBody {
     pub const fn text(&self) -> Option<&Arc<str>> {
         match self {
             Self::Directives(command) => command.goal(),
-            Self::Packages(_) | Self::Validation(_) => None,
+            Self::Packages(_) | Self::Validation(_) | Self::Environments(_) => None,
         }
     }
 
@@ -105,6 +128,7 @@ impl CommandBody {
             Self::Directives(command) => command.goal().map_or(0, |goal| goal.len().min(TEXT_WITHIN_BYTES_MAX)),
             Self::Packages(command) => command.event_bytes(),
             Self::Validation(command) => command.event_bytes(),
+            Self::Environments(command) => command.event_bytes(),
         }
     }
 }

@@ -5,7 +5,7 @@ use super::event::{Event, EventBody, Origin};
 use super::numbers::Sequence;
 use super::rows::{self, Rows};
 use super::ruling::{Refusal, Ruling, Times};
-use super::{directives, packages, validation};
+use super::{directives, environments, packages, validation};
 use crate::timestamp::UnixNanos;
 
 /// The outcome of deciding a command.
@@ -46,6 +46,7 @@ pub fn decide<State: Rows>(state: &State, command: &Command, now: UnixNanos) -> 
         CommandBody::Directives(body) => directives::judge(state, body, sequence, origin.created_at)?,
         CommandBody::Packages(body) => packages::judge(state, body, sequence, times)?,
         CommandBody::Validation(body) => validation::judge(state, body, sequence, times)?,
+        CommandBody::Environments(body) => environments::judge(state, body, sequence, &origin)?,
     };
     Ok(match (judged, &command.id) {
         (Ruling::Refused(refusal), _) => Decision::Refused(refusal),

@@ -12,11 +12,13 @@ mod pull_request_url;
 mod repository;
 
 use super::numbers::RevisionNumber;
+use super::validation::CommitId;
 
 pub use command::{Command, Content, GOAL_BYTES_MAX, Invalid, Patch, Rule, WriteDraft};
 pub use directive::{BranchName, Directive, DirectiveId, Revision, Title};
 pub use pull_request::{
-    News, NotAState, PULL_REQUEST_REVISIONS_MAX, PullRequest, PullRequestState, Report, UNNAMED_PULL_REQUESTS_MAX,
+    MergeCommit, News, NotAState, PULL_REQUEST_REVISIONS_MAX, PullRequest, PullRequestState, Report,
+    UNNAMED_PULL_REQUESTS_MAX,
 };
 pub use pull_request_url::{NotAPullRequest, PullRequestUrl};
 pub use repository::{Repository, RepositoryId};
@@ -54,5 +56,12 @@ pub enum Event {
         is_other_state: bool,
         /// Whether the oldest pull request that no directive has named is evicted.
         forgets_oldest: bool,
+    },
+    /// The commit that has merged a pull request was reported.
+    MergeReported {
+        /// The pull request.
+        url: PullRequestUrl,
+        /// The commit.
+        commit: CommitId,
     },
 }

@@ -3,7 +3,7 @@
 use super::command::{Actor, CommandId};
 use super::numbers::Sequence;
 use super::text::Text;
-use super::{directives, packages, validation};
+use super::{directives, environments, packages, validation};
 use crate::timestamp::UnixNanos;
 
 /// Where an event comes from.
@@ -44,6 +44,8 @@ pub enum EventBody {
     Packages(packages::Event),
     /// Concerns a validation queue.
     Validation(Box<validation::Event>),
+    /// Concerns an environment.
+    Environments(environments::Event),
 }
 
 impl Event {
@@ -55,6 +57,7 @@ impl Event {
             EventBody::Directives(_)
             | EventBody::Packages(_)
             | EventBody::Validation(_)
+            | EventBody::Environments(_)
             | EventBody::FoundDone { .. } => None,
         }
     }
@@ -64,7 +67,10 @@ impl Event {
     pub const fn answered_by(&self) -> Sequence {
         match self.body {
             EventBody::FoundDone { by } => by,
-            EventBody::Directives(_) | EventBody::Packages(_) | EventBody::Validation(_) => self.sequence,
+            EventBody::Directives(_)
+            | EventBody::Packages(_)
+            | EventBody::Validation(_)
+            | EventBody::Environments(_) => self.sequence,
         }
     }
 }

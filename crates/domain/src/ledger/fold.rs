@@ -7,12 +7,12 @@ use super::command::CommandId;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::Sequence;
 use super::rows::{self, Answer, Change, Key, Row, Rows, StreamHead};
-use super::{directives, packages, validation};
+use super::{directives, environments, packages, validation};
 use crate::digester::Digester;
 
 /// Counts up when there is another type of event, or when events lead to another state than before. Nodes of one version compare their
 /// states.
-pub const FOLD_VERSION: u64 = 3;
+pub const FOLD_VERSION: u64 = 4;
 
 /// How long the answer to a command is kept for retries, at least: seven days after its event.
 pub const REMEMBERED_FOR_NANOS: u64 = 7 * 24 * 3_600 * 1_000_000_000;
@@ -32,6 +32,7 @@ pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<Chan
         EventBody::Directives(body) => directives::fold(state, event, body)?,
         EventBody::Packages(body) => packages::fold(state, event, body)?,
         EventBody::Validation(body) => validation::fold(state, body)?,
+        EventBody::Environments(body) => environments::fold(state, event, body)?,
     };
     let answer = Answer { command_digest: event.origin.command_digest, by: event.answered_by() };
     changes.push(Change::Add(Row::Answer(event.origin.command.clone(), answer)));

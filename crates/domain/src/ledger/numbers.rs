@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::digester::Digester;
+
 macro_rules! count_newtype {
     ($(#[$doc:meta])* $name:ident) => {
         crate::newtype::number_newtype!($(#[$doc])* #[derive(Default)] $name);
@@ -51,4 +53,20 @@ pub enum Expected {
     Present,
     /// It has one of these versions.
     OneOf(Vec<Version>),
+}
+
+impl Expected {
+    /// Adds it to the digest of a command.
+    pub(super) fn add_to(&self, digester: &mut Digester) {
+        match self {
+            Self::Unsaid => digester.number(0),
+            Self::Absent => digester.number(1),
+            Self::Present => digester.number(2),
+            Self::OneOf(versions) => {
+                digester.number(3);
+                digester.number(versions.len() as u64);
+                versions.iter().for_each(|version| digester.number(version.number()));
+            }
+        }
+    }
 }

@@ -41,6 +41,7 @@ use super::text::Digest;
 
 pub(super) use fold::fold;
 pub(super) use judge::judge;
+pub(super) use retention::replaced;
 
 /// A change to a package.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use super::command::CommandId;
-use super::directives::{Directive, DirectiveId, PullRequest, PullRequestUrl, Repository, RepositoryId, Revision};
+use super::directives::{
+    Directive, DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId, Revision,
+};
+use super::environments::{Deployment, Environment, EnvironmentName};
 use super::event::Origin;
 use super::numbers::{RevisionNumber, Sequence};
 use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
 use super::text::Digest;
-use super::validation::{QueueKey, QueueName, QueueRow};
+use super::validation::{CommitId, QueueKey, QueueName, QueueRow};
 use crate::timestamp::UnixNanos;
 
 /// The key of a row.
@@ -60,6 +63,14 @@ pub enum Key {
     DeletedPackage(PackageId),
     /// A row of a validation queue.
     Validation(QueueName, QueueKey),
+    /// The commit that has merged a pull request.
+    Merge(PullRequestUrl),
+    /// The index of those by commit.
+    MergedBy(CommitId, PullRequestUrl),
+    /// An environment.
+    Environment(EnvironmentName),
+    /// An entry of its history, by the event that recorded it.
+    Deployment(EnvironmentName, Sequence),
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -109,6 +120,14 @@ pub enum Row {
     DeletedPackage(DeletedPackage),
     /// See [`Key::Validation`].
     Validation(QueueName, QueueRow),
+    /// See [`Key::Merge`].
+    Merge(MergeCommit),
+    /// See [`Key::MergedBy`].
+    MergedBy(CommitId, PullRequestUrl),
+    /// See [`Key::Environment`].
+    Environment(Environment),
+    /// See [`Key::Deployment`].
+    Deployment(EnvironmentName, Deployment),
 }
 
 /// The stored answer for a retry of a command.
@@ -196,6 +215,10 @@ impl Row {
             Self::Repository(repository) => Key::Repository(repository.forge.clone(), repository.id),
             Self::DeletedPackage(deleted) => Key::DeletedPackage(deleted.id),
             Self::Validation(queue, row) => Key::Validation(queue.clone(), row.key()),
+            Self::Merge(merge) => Key::Merge(merge.url.clone()),
+            Self::MergedBy(commit, url) => Key::MergedBy(commit.clone(), url.clone()),
+            Self::Environment(environment) => Key::Environment(environment.name.clone()),
+            Self::Deployment(name, deployment) => Key::Deployment(name.clone(), deployment.sequence),
         }
     }
 }
@@ -260,6 +283,8 @@ readers! {
     answer(Key::Answer(command.clone()), command: &CommandId) -> Answer(answer: Answer);
     directive(Key::Directive(id.clone()), id: &DirectiveId) -> Directive(directive: Directive);
     pull_request(Key::PullRequest(url.clone()), url: &PullRequestUrl) -> PullRequest(pull_request: PullRequest);
+    merge(Key::Merge(url.clone()), url: &PullRequestUrl) -> Merge(merge: MergeCommit);
+    environment(Key::Environment(name.clone()), name: &EnvironmentName) -> Environment(environment: Environment);
     package(Key::Package(id), id: PackageId) -> Package(package: Package);
     deleted_package(Key::DeletedPackage(id), id: PackageId) -> DeletedPackage(deleted: DeletedPackage);
     file(Key::File(package, path.clone()), package: PackageId, path: &RelativePath) -> File(file: File);

@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use super::event::EventBody;
-use super::numbers::{Sequence, Version};
+use super::numbers::{Expected, Sequence, Version};
 use super::text::Digest;
 use super::{directives, packages, validation};
 use crate::timestamp::UnixNanos;
@@ -104,6 +104,25 @@ pub enum Refusal {
     /// The attempt has ended, or another runner has it.
     #[error("the attempt has ended, or another worker has its lease")]
     LeaseLost,
+    /// The package of a deployment does not exist, has expired, or was deleted.
+    #[error("there is no such package")]
+    NoSuchPackage,
+    /// The package of a deployment can still change.
+    #[error("the package is not finalised yet")]
+    PackageOpen,
+}
+
+impl Refusal {
+    /// The refusal if a precondition does not hold for an object that has this version, or does not exist.
+    pub(super) fn of_precondition(expected: &Expected, version: Option<Version>) -> Option<Self> {
+        let holds = match expected {
+            Expected::Unsaid => true,
+            Expected::Absent => version.is_none(),
+            Expected::Present => version.is_some(),
+            Expected::OneOf(versions) => version.is_some_and(|version| versions.contains(&version)),
+        };
+        (!holds).then(|| version.map_or(Self::NotThere, |present| Self::OtherVersion { present }))
+    }
 }
 
 /// The times of a command. They differ if earlier events were stamped by a clock that was ahead. Deadlines are compared with `clock`.

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use super::directives::{Directive, PullRequestState, PullRequestUrl, UNNAMED_PULL_REQUESTS_MAX};
 use super::event::{Event, Origin};
 use super::numbers::{RevisionNumber, Sequence};
-use super::packages::{Facet, File, Package, Upload};
+use super::packages::{DeletedPackage, Facet, File, Package, Upload};
 use super::rows::{Change, Key, PathUse, Row, Rows, Unnamed, UsedBlob};
 use super::validation::{self, QueueState};
 
@@ -104,15 +104,26 @@ impl State {
                     );
                 }
                 Row::Repository(repository) => assert!(!repository.addresses.is_empty(), "{repository:?} is nowhere"),
-                Row::DeletedPackage(deleted) => {
-                    let package = self.rows.get(&Key::Package(deleted.id));
-                    let is_hidden = |row: &Row| matches!(row, Row::Package(package) if package.is_expired());
-                    assert!(package.is_none_or(is_hidden), "{deleted:?} is there");
-                }
+                Row::DeletedPackage(deleted) => self.check_deleted(deleted),
                 Row::Validation(name, row) => validation::check(&QueueState { tenant: self, name }, row),
-                Row::StreamHead(_) | Row::Revision(_) | Row::PullRequest(_) => {}
+                Row::Merge(merge) => self.check_has(&Row::MergedBy(merge.commit.clone(), merge.url.clone())),
+                Row::MergedBy(commit, url) => {
+                    let merge = self.rows.get(&Key::Merge(url.clone()));
+                    assert!(matches!(merge, Some(Row::Merge(merge)) if merge.commit == *commit), "{url} has {merge:?}");
+                }
+                Row::Environment(one) => self.check_has(&Row::Deployment(one.name.clone(), one.current.clone())),
+                Row::StreamHead(_) | Row::Revision(_) | Row::PullRequest(_) | Row::Deployment(..) => {}
             }
         }
+    }
+
+    fn check_has(&self, row: &Row) {
+        assert_eq!(self.rows.get(&row.key()), Some(row));
+    }
+
+    fn check_deleted(&self, deleted: &DeletedPackage) {
+        let is_hidden = |row: &Row| matches!(row, Row::Package(package) if package.is_expired());
+        assert!(self.rows.get(&Key::Package(deleted.id)).is_none_or(is_hidden), "{deleted:?} is there");
     }
 
     /// Each pull request that no directive has named has one place, so each is forgotten some day.
@@ -176,6 +187,8 @@ impl State {
             assert!(!listed(Facet::all()) && !listed(Facet::status(true)), "{package:?} has expired, and is listed");
             return;
         }
+        let retains = |row: &&Row| matches!(row, Row::Environment(one) if one.retained.contains(&package.id));
+        assert_eq!(package.environments, self.rows.values().filter(retains).count() as u64, "{package:?}");
         let is_finalized = package.finalized.is_some();
         assert!(listed(Facet::all()) && listed(Facet::status(is_finalized)), "{package:?} is not listed");
         assert!(!listed(Facet::status(!is_finalized)), "{package:?} is listed as what it is not");

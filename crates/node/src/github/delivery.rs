@@ -1,6 +1,7 @@
 //! The payload of a GitHub webhook, with the fields that the ledger needs.
 
 use plimsoll_domain::ledger::directives::{NotAPullRequest, PullRequestState, PullRequestUrl, Report, RepositoryId};
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 use thiserror::Error;
@@ -31,6 +32,9 @@ pub(crate) struct GithubPullRequest {
     /// Whether it was merged.
     #[serde(default)]
     pub(crate) merged: Option<bool>,
+    /// The commit that has merged it.
+    #[serde(default)]
+    pub(crate) merge_commit_sha: Option<String>,
     /// The time of its last change. A delivery that is older than the stored state changes nothing.
     #[serde(default)]
     #[schema(example = "2026-04-22T18:04:11Z")]
@@ -107,6 +111,12 @@ impl GithubDelivery {
             updated_at: self.pull_request.updated_at.as_ref().map(time).transpose()?,
             repository: number.map(id).transpose()?,
         }))
+    }
+
+    /// The commit that has merged the pull request. Before the merge, GitHub has a test merge in the same field.
+    pub(crate) fn merge_commit(&self) -> Option<CommitId> {
+        let commit = self.pull_request.merge_commit_sha.as_deref()?;
+        CommitId::parse(commit).ok().filter(|_| self.state() == Some(PullRequestState::Merged))
     }
 
     fn state(&self) -> Option<PullRequestState> {

@@ -36,6 +36,8 @@ pub(crate) struct Poller<Store> {
     records: Store,
     interval: Duration,
     listed: Vec<ListedRepositories>,
+    /// These are polled even without an open pull request of a directive.
+    always: Vec<Repository>,
     repositories: BTreeMap<Repository, Schedule>,
     /// Those that are not listed, though directives name pull requests of them.
     passed_over: BTreeSet<Repository>,
@@ -70,7 +72,13 @@ impl<Store: Records> Poller<Store> {
     ) -> Self {
         let tenant = client.tenant().clone();
         let token = Token { tenant, paused_until: Instant::now(), failures: 0, is_refused: false };
-        Self { client, records, interval, listed, repositories: BTreeMap::new(), passed_over: BTreeSet::new(), token }
+        let (always, repositories, passed_over) = Default::default();
+        Self { client, records, interval, listed, always, repositories, passed_over, token }
+    }
+
+    /// Also polls these repositories, if they are listed, for the merge commits of all their pull requests.
+    pub(crate) fn always_polling<'a>(self, repositories: impl Iterator<Item = &'a str>) -> Self {
+        Self { always: repositories.filter_map(Repository::parse).collect(), ..self }
     }
 
     /// Runs for ever.
@@ -88,10 +96,13 @@ impl<Store: Records> Poller<Store> {
 
     /// Polls each repository that is due. Returns when the next one is due.
     async fn round(&mut self) -> Instant {
-        let Self { client, records, interval, listed, repositories, passed_over, token } = self;
+        let Self { client, records, interval, listed, always, repositories, passed_over, token } = self;
         let (started, tenant, web) = (Instant::now(), token.tenant.clone(), client.address().web());
         let Some(open) = records.open(&tenant, &web).await else { return started + LOOK_EVERY };
         let mut open = by_repository(&web, &open);
+        for repository in &*always {
+            open.entry(repository.clone()).or_default();
+        }
         let unlisted = open.extract_if(.., |repository, _| !listed.iter().any(|listed| listed.contain(repository)));
         let unlisted: BTreeSet<Repository> = unlisted.map(|(repository, _)| repository).collect();
         for repository in unlisted.difference(passed_over) {
@@ -102,7 +113,9 @@ impl<Store: Records> Poller<Store> {
         }
         *passed_over = unlisted;
         for repository in open.keys() {
-            let schedule = repositories.entry(repository.clone()).or_insert_with(|| Schedule::new(repository, started));
+            let schedule = repositories
+                .entry(repository.clone())
+                .or_insert_with(|| Schedule::new(repository, always.contains(repository), started));
             schedule.named = started;
         }
         // A closed pull request may be reopened.
@@ -130,8 +143,14 @@ impl<Store: Records> Poller<Store> {
 }
 
 impl Schedule {
-    fn new(repository: &Repository, next: Instant) -> Self {
-        Self { watched: RepositoryPoll::new(repository.clone()), next, named: next, failures: 0, is_absent: false }
+    fn new(repository: &Repository, has_queue: bool, next: Instant) -> Self {
+        Self {
+            watched: RepositoryPoll::new(repository.clone(), has_queue),
+            next,
+            named: next,
+            failures: 0,
+            is_absent: false,
+        }
     }
 
     fn went_well(&mut self, token: &mut Token) {

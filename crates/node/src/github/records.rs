@@ -3,6 +3,7 @@
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::directives::{self, News, PullRequest, PullRequestUrl, Report};
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId};
 use plimsoll_store::ledger::LedgerError;
 
@@ -30,6 +31,14 @@ pub(crate) trait Records: Send + Sync + 'static {
         tenant: &TenantId,
         report: Report,
         news: News,
+    ) -> impl Future<Output = Result<(), NotTaken>> + Send;
+
+    /// Records the commit that has merged a pull request, unless it is known.
+    fn report_merge(
+        &self,
+        tenant: &TenantId,
+        url: PullRequestUrl,
+        commit: CommitId,
     ) -> impl Future<Output = Result<(), NotTaken>> + Send;
 }
 
@@ -65,11 +74,17 @@ impl Records for LocalLedger {
     async fn report(&self, tenant: &TenantId, report: Report, news: News) -> Result<(), NotTaken> {
         // Each report has an id of its own: a client may have reported another state since the last one.
         let id = self.ledger.draw_command_id();
-        record(&self.ledger, tenant, id, report, news).await.map_err(|error| {
-            tracing::debug!(%tenant, %error, "cannot store the state of a pull request now");
-            NotTaken
-        })
+        record(&self.ledger, tenant, id, report, news).await.map_err(|error| not_taken(tenant, &error))
     }
+
+    async fn report_merge(&self, tenant: &TenantId, url: PullRequestUrl, commit: CommitId) -> Result<(), NotTaken> {
+        record_merge(&self.ledger, tenant, url, commit).await.map_err(|error| not_taken(tenant, &error))
+    }
+}
+
+fn not_taken(tenant: &TenantId, error: &SubmitError) -> NotTaken {
+    tracing::debug!(%tenant, %error, "cannot store the state of a pull request now");
+    NotTaken
 }
 
 fn unreadable(error: &LedgerError) {
@@ -85,13 +100,7 @@ pub(crate) async fn record(
     report: Report,
     news: News,
 ) -> Result<(), SubmitError> {
-    let actor = Actor::parse("github").expect("it has no control characters");
-    let command = |body| Command {
-        tenant: tenant.clone(),
-        actor: actor.clone(),
-        id: id.clone(),
-        body: CommandBody::Directives(body),
-    };
+    let command = |body| command(tenant, id.clone(), body);
     let (url, state) = (report.url.clone(), report.state);
     let recorded = match ledger.submit(command(directives::Command::RecordPullRequest(report))).await {
         Err(SubmitError::UpgradeNeeded) if news == News::State => {
@@ -105,4 +114,29 @@ pub(crate) async fn record(
         Ok(_) | Err(SubmitError::Refused(_)) => Ok(()),
         Err(error) => Err(error),
     }
+}
+
+/// Records the commit that has merged a pull request. While a member of the cluster runs an older version, it is dropped.
+pub(crate) async fn record_merge(
+    ledger: &Consensus,
+    tenant: &TenantId,
+    url: PullRequestUrl,
+    commit: CommitId,
+) -> Result<(), SubmitError> {
+    // The poller sees each merge many times.
+    if ledger.ledger().merge_commit(tenant, &url).is_ok_and(|known| known.is_some_and(|known| known.commit == commit)) {
+        return Ok(());
+    }
+    match ledger
+        .submit(command(tenant, ledger.draw_command_id(), directives::Command::RecordMerge { url, commit }))
+        .await
+    {
+        Ok(_) | Err(SubmitError::UpgradeNeeded) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn command(tenant: &TenantId, id: CommandId, body: directives::Command) -> Command {
+    let actor = Actor::parse("github").expect("it has no control characters");
+    Command { tenant: tenant.clone(), actor, id, body: CommandBody::Directives(body) }
 }

@@ -18,6 +18,12 @@ impl Repository {
         (is_name(owner) && is_name(name)).then(|| Self(format!("{owner}/{name}")))
     }
 
+    /// Reads `<owner>/<name>` in any letter case.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let text = text.to_ascii_lowercase();
+        text.split_once('/').and_then(|(owner, name)| Self::new(owner, name))
+    }
+
     /// The address of one of its pull requests, as the ledger has it.
     pub(super) fn pull_request(&self, web: &str, number: u64) -> Option<PullRequestUrl> {
         PullRequestUrl::parse(&format!("{web}{self}/pull/{number}")).ok()

@@ -10,7 +10,8 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use http::{HeaderValue, header};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{News, PullRequestState, Report, RepositoryId};
+use plimsoll_domain::ledger::directives::{News, PullRequestState, PullRequestUrl, Report, RepositoryId};
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -47,6 +48,9 @@ struct Listed {
     number: u64,
     state: String,
     merged_at: Option<String>,
+    /// Before the merge, this is a test merge.
+    #[serde(default)]
+    merge_commit_sha: Option<String>,
     updated_at: String,
     #[serde(default)]
     base: Option<Base>,
@@ -78,9 +82,18 @@ impl Listed {
 }
 
 impl<Store: Records> Reporter<'_, Store> {
-    /// Reports a pull request if it differs from the ledger. Returns how it differs.
+    /// Reports a pull request if it differs from the ledger, and the merge commit of any. Returns how its state differs.
     async fn report(&self, repository: &Repository, listed: &Listed) -> Result<News, PollError> {
         let Some(url) = repository.pull_request(self.web, listed.number) else { return Ok(News::Nothing) };
+        let news = self.report_state(url.clone(), listed).await?;
+        let is_merged = listed.state() == PullRequestState::Merged && news != News::OtherRepository;
+        if let Some(Ok(commit)) = listed.merge_commit_sha.as_deref().filter(|_| is_merged).map(CommitId::parse) {
+            self.records.report_merge(self.tenant, url, commit).await.map_err(|NotTaken| PollError::NotTaken)?;
+        }
+        Ok(news)
+    }
+
+    async fn report_state(&self, url: PullRequestUrl, listed: &Listed) -> Result<News, PollError> {
         let Some(known) = self.records.pull_request(self.tenant, &url) else { return Ok(News::Nothing) };
         let updated_at = UnixNanos::from_rfc3339(&listed.updated_at);
         let report = Report { url, state: listed.state(), updated_at, repository: listed.repository() };
@@ -116,10 +129,12 @@ pub(super) struct RepositoryPoll {
     over: BTreeSet<u64>,
     /// Whether GitHub was seen to tell of another repository than the ledger has under this name.
     is_of_other: bool,
+    /// Whether the merge commits of all its pull requests are wanted.
+    has_queue: bool,
 }
 
 impl RepositoryPoll {
-    pub(super) const fn new(repository: Repository) -> Self {
+    pub(super) const fn new(repository: Repository, has_queue: bool) -> Self {
         Self {
             repository,
             moved_to: None,
@@ -128,6 +143,7 @@ impl RepositoryPoll {
             known: BTreeSet::new(),
             over: BTreeSet::new(),
             is_of_other: false,
+            has_queue,
         }
     }
 
@@ -168,7 +184,7 @@ impl RepositoryPoll {
                 break;
             }
             // The first time, a page that may show none of them is dearer than to ask for each.
-            if self.seen.is_none() && open.difference(&shown).count() <= pages {
+            if self.seen.is_none() && !self.has_queue && open.difference(&shown).count() <= pages {
                 break;
             }
             if pages == PAGES_MAX {

@@ -13,6 +13,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{
     DirectiveId, News, PullRequest, PullRequestState, PullRequestUrl, Report, RepositoryId,
 };
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{RevisionNumber, Sequence};
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
@@ -36,6 +37,8 @@ struct Ledger(Arc<Mutex<Store>>);
 #[derive(Default)]
 struct Store {
     pull_requests: BTreeMap<PullRequestUrl, PullRequest>,
+    merges: BTreeMap<PullRequestUrl, CommitId>,
+    repositories_of_queues: Vec<&'static str>,
     is_led_elsewhere: bool,
     takes_nothing: bool,
     /// Reports of another state.
@@ -102,6 +105,15 @@ impl Records for Ledger {
         (known.state, known.updated_at, known.repository) = (report.state, report.updated_at, report.repository);
         Ok(())
     }
+
+    async fn report_merge(&self, _: &TenantId, url: PullRequestUrl, commit: CommitId) -> Result<(), NotTaken> {
+        let mut kept = self.kept();
+        if kept.takes_nothing {
+            return Err(NotTaken);
+        }
+        kept.merges.insert(url, commit);
+        Ok(())
+    }
 }
 
 /// Asks each minute, until the test ends.
@@ -112,7 +124,9 @@ fn start(github: &Github, authority: &str, way: Arc<dyn Connector>, ledger: &Led
     let tenant = TenantId::parse("acme").unwrap();
     let client = RateLimitedClient::new(api, tenant, Arc::new(move || clock.now()), Arc::new(GithubMetrics::default()));
     let listed = repositories("acme:acme/*").unwrap().into_iter().map(|(_, listed)| listed).collect();
-    tokio::spawn(Poller::new(client, ledger.clone(), Duration::from_secs(60), listed).run()).abort_handle()
+    let poller = Poller::new(client, ledger.clone(), Duration::from_secs(60), listed);
+    let of_queues = ledger.kept().repositories_of_queues.clone();
+    tokio::spawn(poller.always_polling(of_queues.into_iter()).run()).abort_handle()
 }
 
 fn begin() -> (Github, Ledger) {
@@ -155,6 +169,33 @@ async fn a_change_is_reported_and_silence_costs_nothing() {
     assert_eq!(ledger.state("acme/web", 2), PullRequestState::Open);
     assert_eq!(github.take_asked(), asked(&[(200, LIST); 2]));
     assert_eq!(ledger.kept().reports, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_finds_the_merge_commits_on_all_pages() {
+    let (github, ledger) = (Github::at(AUTHORITY), Ledger::default());
+    ledger.kept().repositories_of_queues = vec!["acme/web"];
+    (1..=250).for_each(|number| github.set("/repos/acme/web", number, "merged", 1));
+    start(&github, AUTHORITY, Arc::new(github.clone()), &ledger);
+    first_look().await;
+    assert_eq!(ledger.kept().merges.len(), 250);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_repository_of_a_queue_is_polled_for_merge_commits_without_any_directive() {
+    let (github, ledger) = (Github::at(AUTHORITY), Ledger::default());
+    ledger.kept().repositories_of_queues = vec!["Acme/Web", "unlisted/web"];
+    for (number, state) in [(1, "merged"), (2, "open"), (3, "closed")] {
+        github.set("/repos/acme/web", number, state, 1);
+    }
+    start(&github, AUTHORITY, Arc::new(github.clone()), &ledger);
+    first_look().await;
+    let merge = |number| (url("acme/web", number), CommitId::parse(&format!("{number:040}")).unwrap());
+    assert_eq!(ledger.kept().merges, [merge(1)].into(), "the others have test merges");
+    github.set("/repos/acme/web", 2, "merged", 0);
+    seconds(60).await;
+    assert_eq!(ledger.kept().merges, [merge(1), merge(2)].into());
+    assert_eq!(github.take_asked(), asked(&[(200, LIST); 2]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@
 //! which addresses it has seen a repository, by the number that GitHub gives it. So a report counts for each of them.
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{News, PullRequest, Report};
+use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 
 /// The reports to record for one of GitHub, each with its news. With `is_of_state`, the pull request has come to another state: this is
@@ -21,21 +21,39 @@ pub(crate) fn reports(
         None if is_of_state => found.push((report.clone(), News::State)),
         Some(_) | None => {}
     }
-    let (Some(id), Some(address)) = (report.repository, report.url.repository()) else { return Ok(found) };
-    let repository = ledger.repository(tenant, report.url.forge(), id)?;
-    let addresses = repository.iter().flat_map(|repository| &repository.addresses);
-    for former in addresses.filter(|former| ***former != *address) {
-        let Some(url) = report.url.moved_to(former) else { continue };
-        if let Some(known) = ledger.pull_request(tenant, &url)?.filter(PullRequest::is_named) {
-            let reported = compared(tenant, &known, Report { url, ..report.clone() });
-            if reported.is_some() {
-                tracing::info!(
-                    %tenant, repository = address, %former,
-                    "GitHub reports a renamed repository: directives have its former name"
-                );
-            }
-            found.extend(reported);
+    for known in under_former_names(ledger, tenant, report)? {
+        let reported = compared(tenant, &known, Report { url: known.url.clone(), ..report.clone() });
+        if reported.is_some() {
+            tracing::info!(
+                %tenant, repository = report.url.repository(), former = known.url.repository(),
+                "GitHub reports a renamed repository: directives have its former name"
+            );
         }
+        found.extend(reported);
+    }
+    Ok(found)
+}
+
+/// The addresses for which the merge commit of a report is recorded: its own, unless directives mean another repository by it, and former ones.
+pub(crate) fn merged_urls(
+    ledger: &Ledger,
+    tenant: &TenantId,
+    report: &Report,
+) -> Result<Vec<PullRequestUrl>, LedgerError> {
+    let is_meant = |known: &PullRequest| known.news(report) != News::OtherRepository;
+    let own = ledger.pull_request(tenant, &report.url)?.as_ref().is_none_or(is_meant).then(|| report.url.clone());
+    let former = under_former_names(ledger, tenant, report)?.into_iter().filter(is_meant);
+    Ok(own.into_iter().chain(former.map(|known| known.url)).collect())
+}
+
+/// The same pull request as directives have named it before its repository was renamed.
+fn under_former_names(ledger: &Ledger, tenant: &TenantId, report: &Report) -> Result<Vec<PullRequest>, LedgerError> {
+    let (Some(id), Some(address)) = (report.repository, report.url.repository()) else { return Ok(Vec::new()) };
+    let repository = ledger.repository(tenant, report.url.forge(), id)?;
+    let former = repository.iter().flat_map(|repository| &repository.addresses).filter(|former| ***former != *address);
+    let mut found = Vec::new();
+    for url in former.filter_map(|former| report.url.moved_to(former)) {
+        found.extend(ledger.pull_request(tenant, &url)?.filter(PullRequest::is_named));
     }
     Ok(found)
 }

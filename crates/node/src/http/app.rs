@@ -28,6 +28,7 @@ use crate::metrics::Metrics;
 use crate::packages::PackageOptions;
 use crate::rate_limits::RateLimits;
 use crate::validation::queues::Queues;
+use crate::whereabouts::lookup::Indexes;
 
 /// A handle to the parts of a node. Cheap to clone.
 #[derive(Clone)]
@@ -53,6 +54,7 @@ pub(crate) struct Inner {
     pub(crate) github: GithubOptions,
     pub(crate) packages: PackageOptions,
     pub(crate) queues: Queues,
+    pub(crate) indexes: Indexes,
     pub(crate) metrics: Metrics,
     /// Becomes true when the node stops: long answers (waits, event streams, batches) end then.
     pub(crate) stopping: watch::Receiver<bool>,
@@ -172,6 +174,7 @@ mod fixture {
                 github: GithubOptions::default(),
                 packages: PackageOptions::default(),
                 queues: Queues::default(),
+                indexes: Indexes::default(),
                 metrics: Metrics::new(identity.node, [], [tenant]),
                 // Leaked, so that the receivers do not take its end for the node's.
                 draining: Arc::default(),

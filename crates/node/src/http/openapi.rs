@@ -45,11 +45,13 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
             `/projections`, unknown query parameters are rejected. Every route that has GET also has HEAD."
     ),
     tags(
+        (name = "where", description = "Where is my change? How far it has come, and what it waits for."),
         (name = "transitions", description = "Post the statuses of artifacts."),
         (name = "projections", description = "Read the statuses of artifacts, and retire artifacts."),
         (name = "directives", description = "Texts that say what work is for, with a revision for each pull request. They are stored in \
             the ledger: one order of events for all nodes."),
         (name = "validation", description = "Post-merge validation: whether the trunk is green, and why not."),
+        (name = "environments", description = "Which package or commit runs where, and what ran before."),
         (name = "events", description = "The events of the ledger."),
         (name = "cluster", description = "The nodes and their state. These requests need an API token with the scope `admin`."),
         (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),

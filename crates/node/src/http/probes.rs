@@ -158,6 +158,7 @@ async fn metrics(State(app): State<App>) -> Response {
         app.metrics.render(&app.projections, (app.free_bytes)(), app.cluster.as_ref(), (app.log_lines_lost)());
     let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
     Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
+    Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
     app.metrics.render_validation(&mut text, &app.queues).await;
     ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response()
 }

@@ -28,6 +28,7 @@ use crate::http::app::App;
 use crate::packages::PackageOptions;
 use crate::validation::queues::Queues;
 use crate::validation::{ValidationSetup, leader};
+use crate::whereabouts::lookup::Indexes;
 
 /// A set of tasks. Dropping it aborts them.
 #[derive(Debug, Default)]
@@ -109,7 +110,9 @@ pub(crate) fn start_github(
         let client =
             RateLimitedClient::new(api, tenant.clone(), Arc::clone(wall_clock), Arc::clone(&app.metrics.github));
         let records = LocalLedger { ledger: ledger.clone(), node };
-        background.spawn(Poller::new(client, records, options.poll, options.repositories_of(tenant)).run());
+        let poller = Poller::new(client, records, options.poll, options.repositories_of(tenant));
+        let of_queues = app.queues.of(tenant).filter_map(|queue| queue.settings.repository.as_deref());
+        background.spawn(poller.always_polling(of_queues).run());
     }
 }
 
@@ -125,6 +128,13 @@ pub(crate) fn start_validation(
     background.spawn(queues.clone().follow(ledger.clone()));
     background.spawn(leader::run(queues.clone(), ledger.clone(), setup.webhooks.clone()));
     queues
+}
+
+/// Starts the one index of `GET /where` that is kept up to date in the background.
+pub(crate) fn start_indexes(background: &mut Background, projections: &Projections) -> Indexes {
+    let indexes = Indexes::default();
+    background.spawn(Arc::clone(&indexes.artifacts).follow(projections.clone()));
+    indexes
 }
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);

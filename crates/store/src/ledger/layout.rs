@@ -12,6 +12,7 @@
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
+use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
 use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
 use plimsoll_domain::ledger::{CommandId, Digest, Key, Sequence};
@@ -63,6 +64,10 @@ const LOCATION: u8 = 24;
 const COMMIT_REQUESTS: u8 = 25;
 const VERDICT: u8 = 26;
 const WEBHOOK: u8 = 27;
+const MERGE: u8 = 28;
+const MERGED_BY: u8 = 29;
+const ENVIRONMENT: u8 = 30;
+const DEPLOYMENT: u8 = 31;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -119,6 +124,26 @@ pub(super) fn revisions(tenant: &TenantId, directive: &DirectiveId) -> Vec<u8> {
 /// The prefix of a tenant's pull requests whose addresses have this start.
 pub(super) fn pull_requests(tenant: &TenantId, start: &str) -> Vec<u8> {
     key(tenant, &[&[PULL_REQUEST], start.as_bytes()])
+}
+
+/// The prefix of the merge commits of pull requests whose addresses have this start.
+pub(super) fn merges(tenant: &TenantId, start: &str) -> Vec<u8> {
+    key(tenant, &[&[MERGE], start.as_bytes()])
+}
+
+/// The prefix of the merge commits whose ids begin with these digits.
+pub(super) fn merged_by(tenant: &TenantId, digits: &str) -> Vec<u8> {
+    key(tenant, &[&[MERGED_BY], digits.as_bytes()])
+}
+
+/// The prefix of a tenant's environments, ordered by name.
+pub(super) fn environments(tenant: &TenantId) -> Vec<u8> {
+    key(tenant, &[&[ENVIRONMENT]])
+}
+
+/// The prefix of an environment's deployments, in their order.
+pub(super) fn deployments(tenant: &TenantId, environment: &EnvironmentName) -> Vec<u8> {
+    key(tenant, &[&[DEPLOYMENT], environment.as_str().as_bytes(), &[0]])
 }
 
 /// The prefix of the packages of a facet, in the order in which they were created.
@@ -184,6 +209,14 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
         Key::Repository(forge, id) => key(tenant, &[&[REPOSITORY], forge.as_bytes(), &[0], &id.number().to_be_bytes()]),
         Key::DeletedPackage(id) => key(tenant, &[&[DELETED_PACKAGE], &id.number().to_be_bytes()]),
         Key::Validation(queue, of) => queue_row(tenant, queue, of),
+        Key::Merge(url) => merges(tenant, url.as_str()),
+        Key::MergedBy(commit, url) => {
+            key(tenant, &[&[MERGED_BY], commit.as_str().as_bytes(), &[0], url.as_str().as_bytes()])
+        }
+        Key::Environment(name) => key(tenant, &[&[ENVIRONMENT], name.as_str().as_bytes()]),
+        Key::Deployment(name, event) => {
+            key(tenant, &[&[DEPLOYMENT], name.as_str().as_bytes(), &[0], &event.number().to_be_bytes()])
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{Digest, Key, Row, Rows as _, Sequence, StreamHead, Text};
 use plimsoll_wire::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, StoredApplied, StoredSeat, TextPart, decode_applied,
-    decode_ballot, decode_event, decode_former, decode_log_entry, decode_log_place, decode_seat,
+    decode_ballot, decode_event, decode_former, decode_log_entry, decode_log_place, decode_row, decode_seat,
 };
 use plimsoll_wire::record::{RecordError, v1};
 
@@ -135,6 +135,18 @@ impl Ledger {
     #[must_use]
     pub fn tenant(&self, tenant: &TenantId) -> TenantState {
         TenantState::new(self.clone(), tenant.clone())
+    }
+
+    /// The rows of a tenant in a range, which are all of the kind that `pick` takes.
+    pub(super) fn scan_rows<Value>(
+        &self,
+        tenant: &TenantId,
+        (range, direction): (KeyRange, Direction),
+        pick: impl Fn(Row) -> Option<Value>,
+    ) -> impl Iterator<Item = Result<Value, LedgerError>> {
+        self.engine.scan(Table::LedgerState, range, direction).map(move |row| {
+            pick(decode_row(&row?.1)?).ok_or_else(|| self.tenant(tenant).damaged("a row is not the one of its key"))
+        })
     }
 
     /// How far the events of a tenant have come.

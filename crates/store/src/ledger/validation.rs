@@ -3,12 +3,11 @@
 use std::ops::Bound;
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Row;
 use plimsoll_domain::ledger::validation::{Colour, CommitId, LinePosition, LineVerdict, QueueKey, QueueName, QueueRow};
-use plimsoll_domain::ledger::{Row, Rows as _};
-use plimsoll_wire::record::ledger::decode_row;
 
 use super::{AsOf, Ledger, LedgerError, layout};
-use crate::engine::{Direction, KeyRange, Table};
+use crate::engine::{Direction, KeyRange};
 
 impl Ledger {
     /// Changes with each event of a queue, and is `None` while one is applied. Reads between two equal values are consistent.
@@ -53,9 +52,7 @@ impl Ledger {
     }
 
     fn queue_rows(&self, tenant: &TenantId, range: KeyRange) -> impl Iterator<Item = Result<QueueRow, LedgerError>> {
-        self.engine().scan(Table::LedgerState, range, Direction::Forward).map(|row| match decode_row(&row?.1)? {
-            Row::Validation(_, row) => Ok(row),
-            _ => Err(self.tenant(tenant).damaged("a row is not the one of its key")),
-        })
+        let pick = |row| if let Row::Validation(_, row) = row { Some(row) } else { None };
+        self.scan_rows(tenant, (range, Direction::Forward), pick)
     }
 }

@@ -4,10 +4,12 @@
 //! [`Transition`](plimsoll_domain::projection::Transition); the types here fix names, shapes and what is unknown.
 
 mod directives;
+mod environments;
 mod ledger;
 mod packages;
 mod produced_ref;
 mod validation;
+mod whereabouts;
 
 use std::collections::BTreeMap;
 
@@ -18,8 +20,9 @@ use utoipa::ToSchema;
 
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
-    DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective,
+    DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
 };
+pub use environments::{Deployment, DeploymentPage, Environment, EnvironmentPage, PutEnvironment};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
 pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
@@ -31,6 +34,7 @@ pub use validation::{
     ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
     ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
 };
+pub use whereabouts::{WaitingFor, WhereMatch, WhereStep, Whereabouts};
 
 /// A new transition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -6,7 +6,9 @@
 //! - An *entry* of the log brings events, or a part of a long text that the events after it name.
 
 mod entry;
+mod environments;
 mod event;
+pub(crate) mod form;
 mod log;
 mod payload;
 mod row;

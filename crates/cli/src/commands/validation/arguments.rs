@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, value_parser};
 
 use crate::arguments::{ConsistencyArguments, PageArguments};
+use crate::commands::gate::parse_timeout;
 
 /// A command about post-merge validation.
 #[derive(Debug, Subcommand)]
@@ -143,7 +144,7 @@ pub(crate) struct WaitArguments {
     pub(super) until_green: String,
     /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once.
     // It replaces the global option of the same name, so it needs the same type.
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_timeout)]
     pub(super) timeout: Duration,
     /// Fail as soon as the newest verdict that covers the commit is red. Without it, the command waits for a fix.
     #[arg(long)]
@@ -175,17 +176,6 @@ pub(crate) struct WorkerArguments {
     /// The build command and its arguments, after two dashes. A relative path begins at the root of the checkout.
     #[arg(last = true, required = true)]
     pub(super) command: Vec<OsString>,
-}
-
-/// The longest deadline that a queue can have.
-const TIMEOUT_MAX: Duration = Duration::from_hours(7 * 24);
-
-fn duration(text: &str) -> Result<Duration, &'static str> {
-    let units = [('s', 1.0), ('m', 60.0), ('h', 3_600.0), ('d', 86_400.0)];
-    let with_unit = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)));
-    let (number, unit_s) = with_unit.unwrap_or((text, 1.0));
-    let time = number.parse().ok().and_then(|number: f64| Duration::try_from_secs_f64(number * unit_s).ok());
-    time.filter(|time| *time <= TIMEOUT_MAX).ok_or("must be a time of up to 7 days, such as 90, 90s, 30m or 2h")
 }
 
 #[cfg(test)]

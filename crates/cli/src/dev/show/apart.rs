@@ -33,7 +33,7 @@ impl Stage<'_> {
         )
     }
 
-    fn last(&self) -> &Site {
+    pub(super) fn last(&self) -> &Site {
         &self.sites[self.sites.len() - 1]
     }
 

@@ -50,7 +50,7 @@ impl Stage<'_> {
 }
 
 /// Ingests the head, and runs workers until it has a verdict.
-async fn validate_head(site: &Site, repository: &Repository) -> anyhow::Result<ValidationRequest> {
+pub(super) async fn validate_head(site: &Site, repository: &Repository) -> anyhow::Result<ValidationRequest> {
     let number = site.client.ingest_head(QUEUE, &PostIngest::default()).await?.number;
     let begun = Instant::now();
     loop {

@@ -11,6 +11,7 @@ use super::repository::RepositoryId;
 use crate::digester::Digester;
 use crate::id::TextRule;
 use crate::ledger::numbers::Expected;
+use crate::ledger::validation::CommitId;
 use crate::timestamp::UnixNanos;
 
 /// The most bytes of a directive's text.
@@ -53,6 +54,13 @@ pub enum Command {
     },
     /// Reports the state of any pull request, with the time of the change.
     RecordPullRequest(Report),
+    /// Reports the commit that has merged any pull request. A later report corrects an earlier one.
+    RecordMerge {
+        /// The pull request.
+        url: PullRequestUrl,
+        /// The commit.
+        commit: CommitId,
+    },
 }
 
 /// The editable fields of a directive.
@@ -180,7 +188,10 @@ impl Command {
         match self {
             Self::Put { content, .. } => Some(&content.goal),
             Self::Patch { patch, .. } => patch.goal.as_ref(),
-            Self::Retire { .. } | Self::ReportPullRequest { .. } | Self::RecordPullRequest(_) => None,
+            Self::Retire { .. }
+            | Self::ReportPullRequest { .. }
+            | Self::RecordPullRequest(_)
+            | Self::RecordMerge { .. } => None,
         }
     }
 
@@ -195,7 +206,7 @@ impl Command {
                 digester.text(goal);
                 add(&mut digester, pull_request.as_ref().map(PullRequestUrl::as_str));
                 add(&mut digester, branch.as_ref().map(BranchName::as_str));
-                add_expected(&mut digester, expected);
+                expected.add_to(&mut digester);
             }
             Self::Patch { id, patch: Patch { title, goal, pull_request, branch }, expected } => {
                 digester.text("patch");
@@ -204,14 +215,17 @@ impl Command {
                 add(&mut digester, goal.as_deref());
                 add_part(&mut digester, pull_request.as_ref().map(|url| url.as_ref().map(PullRequestUrl::as_str)));
                 add_part(&mut digester, branch.as_ref().map(|branch| branch.as_ref().map(BranchName::as_str)));
-                add_expected(&mut digester, expected);
+                expected.add_to(&mut digester);
             }
             Self::Retire { id, expected } => {
                 digester.text("retire");
                 digester.text(id.as_str());
-                add_expected(&mut digester, expected);
+                expected.add_to(&mut digester);
             }
             Self::ReportPullRequest { url, state } => add_report(&mut digester, url, *state),
+            Self::RecordMerge { url, commit } => {
+                ["merge", url.as_str(), commit.as_str()].iter().for_each(|text| digester.text(text));
+            }
             Self::RecordPullRequest(Report { url, state, updated_at, repository }) => {
                 // A client may retry a `ReportPullRequest` after an upgrade, so the digests have to match.
                 add_report(&mut digester, url, *state);
@@ -244,17 +258,4 @@ fn add(digester: &mut Digester, text: Option<&str>) {
 fn add_part(digester: &mut Digester, text: Option<Option<&str>>) {
     digester.number(u64::from(text.is_some()));
     text.into_iter().for_each(|text| add(digester, text));
-}
-
-fn add_expected(digester: &mut Digester, expected: &Expected) {
-    match expected {
-        Expected::Unsaid => digester.number(0),
-        Expected::Absent => digester.number(1),
-        Expected::Present => digester.number(2),
-        Expected::OneOf(versions) => {
-            digester.number(3);
-            digester.number(versions.len() as u64);
-            versions.iter().for_each(|version| digester.number(version.number()));
-        }
-    }
 }

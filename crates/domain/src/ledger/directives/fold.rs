@@ -2,7 +2,7 @@
 
 use super::Event;
 use super::directive::{Directive, Revision};
-use super::pull_request::{PullRequest, PullRequestState, Report};
+use super::pull_request::{MergeCommit, PullRequest, PullRequestState, Report};
 use super::pull_request_url::PullRequestUrl;
 use super::repository::Repository;
 use crate::ledger::event;
@@ -31,6 +31,14 @@ pub(in crate::ledger) fn fold<State: Rows>(
             let reported = PullRequest { state: *reported, since: event.sequence, ..known };
             changes.push(Change::Put(Row::PullRequest(reported)));
             changes
+        }
+        Event::MergeReported { url, commit } => {
+            let (reported_by, reported_at) = (event.sequence, event.origin.created_at);
+            let merge = MergeCommit { url: url.clone(), commit: commit.clone(), reported_by, reported_at };
+            let corrected =
+                rows::merge(state, url)?.map(|before| Change::Remove(Key::MergedBy(before.commit, before.url)));
+            let rows = [Row::MergedBy(commit.clone(), url.clone()), Row::Merge(merge)];
+            corrected.into_iter().chain(rows.map(Change::Put)).collect()
         }
         Event::PullRequestSeen { report, is_other_state, forgets_oldest } => {
             let (known, mut changes) = match rows::pull_request(state, &report.url)? {

@@ -51,7 +51,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
                     None => Ruling::Refused(Refusal::NotThere),
                 });
             };
-            if let Some(refusal) = refusal_of(expected, Some(present)) {
+            if let Some(refusal) = Refusal::of_precondition(expected, Some(present.version)) {
                 return Ok(Ruling::Refused(refusal));
             }
             let (version, is_retired) = (present.version.next(), true);
@@ -65,6 +65,10 @@ pub(in crate::ledger) fn judge<State: Rows>(
             Some(_) => happened(Event::PullRequestReported { url: url.clone(), state: *reported }),
         }),
         Command::RecordPullRequest(report) => record(state, report),
+        Command::RecordMerge { url, commit } => Ok(match rows::merge(state, url)? {
+            Some(known) if known.commit == *commit => Ruling::AlreadyDone(known.reported_by),
+            _ => happened(Event::MergeReported { url: url.clone(), commit: commit.clone() }),
+        }),
     }
 }
 
@@ -138,18 +142,6 @@ enum WriteKind {
     Patch,
 }
 
-/// The refusal if the precondition does not hold.
-fn refusal_of(expected: &Expected, present: Option<&Directive>) -> Option<Refusal> {
-    let version = present.map(|directive| directive.version);
-    let holds = match expected {
-        Expected::Unsaid => true,
-        Expected::Absent => version.is_none(),
-        Expected::Present => version.is_some(),
-        Expected::OneOf(versions) => version.is_some_and(|version| versions.contains(&version)),
-    };
-    (!holds).then(|| version.map_or(Refusal::NotThere, |present| Refusal::OtherVersion { present }))
-}
-
 /// Writes a directive, and freezes a revision where another pull request is named.
 fn write<State: Rows>(
     state: &State,
@@ -160,7 +152,7 @@ fn write<State: Rows>(
     (event, now): (Sequence, UnixNanos),
 ) -> Result<Ruling, State::Error> {
     let present = before.filter(|directive| !directive.is_retired);
-    if let Some(refusal) = refusal_of(expected, present) {
+    if let Some(refusal) = Refusal::of_precondition(expected, present.map(|present| present.version)) {
         return Ok(Ruling::Refused(refusal));
     }
     if let Some(present) = present {

@@ -12,6 +12,7 @@ use super::directive::DirectiveId;
 use super::pull_request_url::PullRequestUrl;
 use super::repository::RepositoryId;
 use crate::ledger::numbers::{RevisionNumber, Sequence};
+use crate::ledger::validation::CommitId;
 use crate::timestamp::UnixNanos;
 
 /// The most directives that are frozen for one pull request: each is in its row.
@@ -81,6 +82,20 @@ pub struct PullRequest {
     pub updated_at: Option<UnixNanos>,
     /// Its repository, if a report has included it.
     pub repository: Option<RepositoryId>,
+}
+
+/// The commit that has merged a pull request: a merge commit, a squash, or the last commit of a rebase. It is a row of its own, which
+/// stays when the record of a pull request without a directive is evicted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MergeCommit {
+    /// The pull request.
+    pub url: PullRequestUrl,
+    /// The commit.
+    pub commit: CommitId,
+    /// The event that reported it.
+    pub reported_by: Sequence,
+    /// The time of that event.
+    pub reported_at: UnixNanos,
 }
 
 /// A report about a pull request, from a forge or a client.

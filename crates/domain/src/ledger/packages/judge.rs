@@ -33,6 +33,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
                 retention_class: content.retention_class,
                 expires_at: *expires_at,
                 hold: None,
+                environments: 0,
                 files_until: None,
                 metadata: content.metadata,
                 files: 0,

@@ -42,6 +42,8 @@ pub struct Package {
     pub expires_at: Option<UnixNanos>,
     /// The reason for a hold. A package on hold does not expire.
     pub hold: Option<Reason>,
+    /// How many environments keep it from expiring.
+    pub environments: u64,
     /// It has expired, and its files are kept until then.
     pub files_until: Option<UnixNanos>,
     /// The producer's metadata.
@@ -80,10 +82,10 @@ impl Package {
     /// The time at which it expires or, after that, loses its files.
     #[must_use]
     pub const fn due_at(&self) -> Option<UnixNanos> {
-        match (self.files_until, &self.hold) {
-            (Some(files_until), _) => Some(files_until),
-            (None, Some(_)) => None,
-            (None, None) => self.expires_at,
+        match self.files_until {
+            Some(files_until) => Some(files_until),
+            None if self.hold.is_some() || self.environments > 0 => None,
+            None => self.expires_at,
         }
     }
 }

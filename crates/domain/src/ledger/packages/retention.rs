@@ -1,4 +1,5 @@
-//! Retention: a package is kept until its expiry time, which can be extended, and for as long as it is on hold.
+//! Retention: a package is kept until its expiry time, which can be extended, and for as long as it is on hold or an environment
+//! retains it.
 //!
 //! An expired package is hidden. Its files are dropped later (see `dropping`), and until then it can be restored.
 
@@ -78,7 +79,7 @@ pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) 
 }
 
 /// Replaces a package's row with its next version, and updates the index of due times.
-pub(super) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<Change> {
+pub(in crate::ledger) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<Change> {
     let after = Package { version: before.version.next(), changed_by: event.sequence, ..after };
     let (was_due, is_due) = (before.due_at(), after.due_at());
     let mut changes = Vec::with_capacity(3);

@@ -228,6 +228,7 @@ fn described(repository: u64, number: u64, PullRequest { state, updated_at }: Pu
         "number": number,
         "state": if state == "open" { "open" } else { "closed" },
         "merged_at": is_merged.then_some(&updated_at),
+        "merge_commit_sha": format!("{number:040}"),
         "updated_at": updated_at,
         "title": "something else",
         "base": {"ref": "main", "repo": {"id": repository, "name": "web"}},

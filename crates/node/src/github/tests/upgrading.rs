@@ -8,6 +8,7 @@ use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{
     Command as Directives, DirectiveId, News, PullRequestState, Report, WriteDraft,
 };
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, Expected, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::engine::memory::Memory;
@@ -15,7 +16,7 @@ use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::peer::{HAS_LEDGER, NEWEST};
 
-use super::super::records::record;
+use super::super::records::{record, record_merge};
 use super::url;
 
 /// A cluster that is being upgraded.
@@ -70,8 +71,13 @@ async fn during_an_upgrade_reports_are_what_they_were() {
     let seen = known(&named).unwrap();
     assert_eq!((seen.state, seen.since, seen.updated_at), (PullRequestState::Closed, Sequence::new(2), None));
     assert_eq!(known(&unnamed), None);
+    let merge = async || {
+        record_merge(&ledger, &tenant, unnamed.clone(), CommitId::parse(&"a".repeat(40)).unwrap()).await.unwrap();
+        ledger.ledger().merge_commit(&tenant, &unnamed).unwrap()
+    };
+    assert_eq!(merge().await, None);
 
     are_upgraded.store(true, Ordering::SeqCst);
     report(&unnamed, PullRequestState::Merged, News::State).await;
-    assert!(known(&unnamed).is_some());
+    assert!(known(&unnamed).is_some() && merge().await.is_some());
 }

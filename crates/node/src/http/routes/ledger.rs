@@ -5,6 +5,7 @@
 //! - [`packages`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
 //!   kept.
 //! - [`validation`]: queues, their requests and commits, and workers.
+//! - [`environments`]: what runs where. [`whereabouts`]: how far a change has come.
 //! - [`events`]: what has happened.
 //! - [`form`]: forms with a file.
 //! - [`administration`]: forms, recovers and verifies the ledger.
@@ -13,6 +14,7 @@ mod administration;
 mod comparison;
 pub(super) mod directives;
 mod downloads;
+mod environments;
 mod events;
 mod form;
 mod incoming_bytes;
@@ -21,9 +23,11 @@ mod packages;
 mod pull_requests;
 mod retention;
 mod revisions;
+mod tagged_reads;
 mod uploads;
 mod validation;
 mod webhooks;
+mod whereabouts;
 
 use std::time::Duration;
 
@@ -84,6 +88,10 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(downloads::get_manifest))
         .routes(routes!(downloads::get_manifest_json))
         .routes(routes!(downloads::get_archive))
+        .routes(routes!(environments::list_environments))
+        .routes(routes!(environments::get_environment, environments::put_environment, environments::delete_environment))
+        .routes(routes!(environments::list_deployments))
+        .routes(routes!(whereabouts::get_where))
         .routes(routes!(events::get_events))
         .routes(routes!(administration::post_ledger))
         .routes(routes!(administration::post_recovery))
@@ -313,6 +321,8 @@ impl From<ledger::Refusal> for ApiError {
                 Self::new(Kind::CannotForce, detail).in_field("force_full")
             }
             ledger::Refusal::LeaseLost => Self::new(Kind::LeaseLost, detail),
+            ledger::Refusal::NoSuchPackage => Self::new(Kind::NotFound, detail),
+            ledger::Refusal::PackageOpen => Self::new(Kind::PackageOpen, detail),
             // No client asks for that, and the node draws again.
             ledger::Refusal::IdTaken | ledger::Refusal::NotDue => Self::new(Kind::Internal, detail),
         }

@@ -13,7 +13,9 @@ const LIMIT_MAX: usize = 1_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum List {
     Commits,
+    Deployments,
     Directives,
+    Environments,
     Expiring,
     Files,
     History,
@@ -28,7 +30,9 @@ impl List {
     const fn letter(self) -> char {
         match self {
             Self::Commits => 'c',
+            Self::Deployments => 'y',
             Self::Directives => 'd',
+            Self::Environments => 'e',
             Self::Expiring => 'x',
             Self::Files => 'f',
             Self::Packages => 'k',

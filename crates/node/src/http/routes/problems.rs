@@ -75,6 +75,8 @@ problems! {
         NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable;
     OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
         NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
+    OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
     OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
     OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
     OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;

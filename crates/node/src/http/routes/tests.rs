@@ -78,6 +78,7 @@ impl Node {
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
             queues: crate::validation::queues::Queues::default(),
+            indexes: crate::whereabouts::lookup::Indexes::default(),
             requests: RequestState::default(),
             ledger: None,
             blobs: None,

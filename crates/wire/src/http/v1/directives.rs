@@ -212,14 +212,29 @@ pub struct LinePart {
     pub changed: bool,
 }
 
-/// The state of a pull request.
+/// The state of a pull request: a [`PutPullRequestState`] without a merge commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PullRequestReport {
+    /// Its URL.
+    pub pr_url: String,
+    /// `open`, `closed` or `merged`.
+    pub pr_state: String,
+}
+
+/// The state of a pull request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = PullRequestReport)]
+pub struct PutPullRequestState {
     /// Its URL.
     #[schema(max_length = 2048, example = "https://forge.example/acme/web/pull/7")]
     pub pr_url: String,
     /// `open`, `closed` or `merged`. A merged pull request stays merged.
     #[schema(example = "merged")]
     pub pr_state: String,
+    /// With `merged`: the full id of the merge commit, of the squashed commit, or of the last commit of a rebase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 40, example = "4f1c2e9d8b7a6c5e4f3a2b1c0d9e8f7a6b5c4d3e")]
+    pub merge_commit: Option<String>,
 }

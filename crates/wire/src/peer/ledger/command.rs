@@ -10,6 +10,7 @@ use plimsoll_domain::ledger::directives::{
     self, BranchName, Content, DirectiveId, NotAState, Patch, PullRequestState, PullRequestUrl, Report, RepositoryId,
     Title,
 };
+use plimsoll_domain::ledger::environments::{self, Target};
 use plimsoll_domain::ledger::validation::Command as QueueCommand;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Version};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use self::packages::PackagesV6;
 use self::validation::ActionV9;
 use crate::peer::FrameError;
-use crate::record::ledger::validation::Recorded;
+use crate::record::ledger::form::Recorded;
 
 type TextV6<'a> = Cow<'a, str>;
 
@@ -45,6 +46,15 @@ enum BodyV6<'a> {
     Packages(PackagesV6<'a>),
     RecordPullRequest(ReportV7<'a>),
     Validation(String, ActionV9),
+    RecordMerge { url: String, commit: String },
+    Deploy { name: String, target: TargetV10, url: Option<String>, expected: ExpectedV6 },
+    DeleteEnvironment { name: String, expected: ExpectedV6 },
+}
+
+#[derive(Serialize, Deserialize)]
+enum TargetV10 {
+    Package(String),
+    Commit(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -96,6 +106,7 @@ impl<'a> From<&'a Command> for CommandV6<'a> {
                 CommandBody::Directives(body) => body.into(),
                 CommandBody::Packages(body) => BodyV6::Packages(body.into()),
                 CommandBody::Validation(body) => BodyV6::Validation(body.queue.write(), body.action.write()),
+                CommandBody::Environments(body) => body.into(),
             },
         }
     }
@@ -128,6 +139,9 @@ impl<'a> From<&'a directives::Command> for BodyV6<'a> {
             directives::Command::ReportPullRequest { url, state } => {
                 Self::ReportPullRequest { url: text(url.as_str()), state: text(state.name()) }
             }
+            directives::Command::RecordMerge { url, commit } => {
+                Self::RecordMerge { url: url.write(), commit: commit.write() }
+            }
             directives::Command::RecordPullRequest(Report { url, state, updated_at, repository }) => {
                 Self::RecordPullRequest(ReportV7 {
                     url: text(url.as_str()),
@@ -135,6 +149,23 @@ impl<'a> From<&'a directives::Command> for BodyV6<'a> {
                     updated_at: updated_at.map(UnixNanos::get),
                     repository: repository.map(RepositoryId::number),
                 })
+            }
+        }
+    }
+}
+
+impl From<&environments::Command> for BodyV6<'_> {
+    fn from(body: &environments::Command) -> Self {
+        match body {
+            environments::Command::Deploy { name, target, url, expected } => {
+                let target = match target {
+                    Target::Package(id) => TargetV10::Package(id.write()),
+                    Target::Commit(commit) => TargetV10::Commit(commit.write()),
+                };
+                Self::Deploy { name: name.write(), target, url: url.write(), expected: expected.into() }
+            }
+            environments::Command::Delete { name, expected } => {
+                Self::DeleteEnvironment { name: name.write(), expected: expected.into() }
             }
         }
     }
@@ -169,6 +200,10 @@ fn read<Value>(
     parse: impl Fn(String) -> Result<Value, TextRule>,
 ) -> Result<Option<Value>, FrameError> {
     told.map(|told| parse(told.into_owned()).map_err(FrameError::text(field))).transpose()
+}
+
+fn field<Value: Recorded>(name: &'static str, form: Value::Form) -> Result<Value, FrameError> {
+    Value::read(form).map_err(FrameError::text(name))
 }
 
 fn address(url: &str) -> Result<PullRequestUrl, FrameError> {
@@ -213,9 +248,22 @@ impl TryFrom<BodyV6<'_>> for CommandBody {
         Ok(Self::Directives(match body {
             BodyV6::Packages(body) => return Ok(Self::Packages(body.try_into()?)),
             BodyV6::Validation(queue, action) => {
-                let queue = Recorded::read(queue).map_err(FrameError::text("queue"))?;
-                let action = Recorded::read(action).map_err(FrameError::text("action"))?;
-                return Ok(Self::Validation(QueueCommand { queue, action }));
+                return Ok(QueueCommand { queue: field("queue", queue)?, action: field("action", action)? }.into());
+            }
+            BodyV6::Deploy { name, target, url, expected } => {
+                let target = match target {
+                    TargetV10::Package(id) => Target::Package(field("package", id)?),
+                    TargetV10::Commit(commit) => Target::Commit(field("commit", commit)?),
+                };
+                let (name, url) = (field("environment", name)?, field("url", url)?);
+                return Ok(environments::Command::Deploy { name, target, url, expected: expected.into() }.into());
+            }
+            BodyV6::DeleteEnvironment { name, expected } => {
+                let name = field("environment", name)?;
+                return Ok(environments::Command::Delete { name, expected: expected.into() }.into());
+            }
+            BodyV6::RecordMerge { url, commit } => {
+                directives::Command::RecordMerge { url: address(&url)?, commit: field("commit", commit)? }
             }
             BodyV6::PutDirective { id, content: ContentV6 { title, goal, pull_request, branch }, expected } => {
                 let content = Content {

@@ -96,6 +96,8 @@ pub(super) enum RefusalV6 {
     AlreadyBuilding,
     QueueFull,
     LeaseLost,
+    NoSuchPackage,
+    PackageOpen,
 }
 
 impl From<&Refusal> for RefusalV6 {
@@ -124,6 +126,8 @@ impl From<&Refusal> for RefusalV6 {
             Refusal::AlreadyBuilding => Self::AlreadyBuilding,
             Refusal::QueueFull => Self::QueueFull,
             Refusal::LeaseLost => Self::LeaseLost,
+            Refusal::NoSuchPackage => Self::NoSuchPackage,
+            Refusal::PackageOpen => Self::PackageOpen,
             Refusal::UploadEnded => Self::UploadEnded,
             Refusal::OtherOffset { present } => Self::OtherOffset(*present),
         }
@@ -156,6 +160,8 @@ impl From<RefusalV6> for Refusal {
             RefusalV6::AlreadyBuilding => Self::AlreadyBuilding,
             RefusalV6::QueueFull => Self::QueueFull,
             RefusalV6::LeaseLost => Self::LeaseLost,
+            RefusalV6::NoSuchPackage => Self::NoSuchPackage,
+            RefusalV6::PackageOpen => Self::PackageOpen,
             RefusalV6::UploadEnded => Self::UploadEnded,
             RefusalV6::OtherOffset(present) => Self::OtherOffset { present },
         }

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::Mark;
 use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives};
 
 use super::decided::Decided;
-use crate::peer::{EXTENDS_LEDGER, HAS_LEDGER, HAS_VALIDATION};
+use crate::peer::{EXTENDS_LEDGER, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_VALIDATION};
 use crate::record::ledger::{Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart};
 
 /// A question of one node to another.
@@ -198,6 +198,9 @@ pub const fn known_since(command: &CommandBody) -> u16 {
             | packages::Command::ChangeRetention { change: Retention::Restored { .. }, .. }
             | packages::Command::Delete(_),
         ) => EXTENDS_LEDGER,
+        CommandBody::Directives(directives::Command::RecordMerge { .. }) | CommandBody::Environments(_) => {
+            HAS_ENVIRONMENTS
+        }
         CommandBody::Directives(_) | CommandBody::Packages(_) => HAS_LEDGER,
         CommandBody::Validation(_) => HAS_VALIDATION,
     }

@@ -9,12 +9,17 @@ use std::collections::BTreeMap;
 use plimsoll_domain::ledger::directives::{
     self, BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Report, RepositoryId, Title,
 };
-use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version, environments};
 use plimsoll_domain::timestamp::UnixNanos;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
 use thiserror::Error;
 
 pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
+use super::form::Recorded;
 use crate::canonical::{NotCanonical, Value};
 
 const FOUND_DONE: &str = "v1.command.found_done";
@@ -23,9 +28,13 @@ const RETIRED: &str = "v1.directive.retired";
 const REPORTED: &str = "v1.pull_request.reported";
 const REPORTED_WITH_TIME: &str = "v2.pull_request.reported";
 const SEEN: &str = "v1.pull_request.seen";
+const MERGE_REPORTED: &str = "v1.pull_request.merge_reported";
+const DEPLOYED: &str = "v1.environment.deployed";
+const ENVIRONMENT_DELETED: &str = "v1.environment.deleted";
 
-/// The types of all events of directives and pull requests, and of what is no event of a product.
-const ALL: [&str; 6] = [FOUND_DONE, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN];
+/// The types of all events but those of packages and queues.
+const ALL: [&str; 9] =
+    [FOUND_DONE, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED, DEPLOYED, ENVIRONMENT_DELETED];
 
 /// The field that names a long text.
 pub(super) const TEXT_APART: &str = "goal_digest";
@@ -82,13 +91,47 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
                 let event_type = if *is_other_state { REPORTED_WITH_TIME } else { SEEN };
                 (kind(event_type, "pull_request", report.url.to_string()), seen(report, *forgets_oldest))
             }
+            directives::Event::MergeReported { url, commit } => {
+                let payload = Value::map([("merge_commit", Some(text(commit.as_str())))]);
+                (kind(MERGE_REPORTED, "pull_request", url.to_string()), payload)
+            }
         },
+        EventBody::Environments(environments::Event::Deployed(environment)) => {
+            (kind(DEPLOYED, "environment", environment.name.to_string()), to_payload(environment.write()))
+        }
+        EventBody::Environments(environments::Event::Deleted(name)) => {
+            (kind(ENVIRONMENT_DELETED, "environment", name.to_string()), Value::map([]))
+        }
         EventBody::Packages(event) => packages::write(event),
         EventBody::Validation(event) => {
             let (event_type, payload) = validation::write(event);
             (kind(event_type, QUEUE_SUBJECT, event.name.to_string()), payload)
         }
     }
+}
+
+/// A struct of texts and numbers as a payload.
+fn to_payload(form: impl Serialize) -> Value {
+    canonical(serde_json::to_value(form).expect("texts and numbers are JSON")).expect("a payload is an object")
+}
+
+/// `None` if a field is missing or has another type.
+fn from_payload<Form: DeserializeOwned>(payload: &Value) -> Option<Form> {
+    serde_json::from_str(&payload.to_json()).ok()
+}
+
+/// Canonical values have no `null`: such a field is left out.
+fn canonical(json: Json) -> Option<Value> {
+    Some(match json {
+        Json::Null => return None,
+        Json::Bool(flag) => Value::Boolean(flag),
+        Json::Number(number) => Value::count(number.as_u64()?),
+        Json::String(text) => Value::Text(text),
+        Json::Array(values) => Value::List(values.into_iter().filter_map(canonical).collect()),
+        Json::Object(fields) => {
+            Value::Map(fields.into_iter().filter_map(|(name, value)| Some((name, canonical(value)?))).collect())
+        }
+    })
 }
 
 fn text(text: &str) -> Value {
@@ -161,6 +204,19 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             is_other_state: event_type == REPORTED_WITH_TIME,
             forgets_oldest: fields.0.get("forgets_oldest") == Some(&Value::Boolean(true)),
         }),
+        MERGE_REPORTED => EventBody::Directives(directives::Event::MergeReported {
+            url: PullRequestUrl::parse(subject).map_err(|_| EventError::Field("subject_id"))?,
+            commit: fields.parsed("merge_commit", CommitId::parse)?.ok_or(EventError::Field("merge_commit"))?,
+        }),
+        DEPLOYED => {
+            let environment = from_payload(&Value::Map(fields.0)).and_then(|form| Recorded::read(form).ok());
+            let environment = environment.ok_or(EventError::Damaged(event.sequence))?;
+            EventBody::Environments(environments::Event::Deployed(Box::new(environment)))
+        }
+        ENVIRONMENT_DELETED => {
+            let name = Recorded::read(subject.clone()).map_err(|_| EventError::Field("subject_id"))?;
+            EventBody::Environments(environments::Event::Deleted(name))
+        }
         event_type if is_of_validation => {
             let parsed = validation::parse(event_type, subject, &Value::Map(fields.0));
             EventBody::Validation(Box::new(parsed.ok_or(EventError::Damaged(event.sequence))?))

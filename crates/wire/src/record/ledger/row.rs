@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use plimsoll_domain::ledger::directives::{
     BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Revision, Title,
 };
-use plimsoll_domain::ledger::packages::{ComparedPath, Facet, File, PackageId, Sha256, UploadId};
+use plimsoll_domain::ledger::packages::{ComparedPath, Facet, File, Package, PackageId, Sha256, UploadId};
 use plimsoll_domain::ledger::{
     Answer, CommandId, PathUse, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed, UsedBlob, Version,
 };
@@ -16,8 +16,10 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
-use self::pull_requests::{RepositoryV1, SeenPullRequestV1};
-use super::validation::{QueueRowV1, Recorded as _, read};
+use self::pull_requests::{MergeCommitV1, RepositoryV1, SeenPullRequestV1};
+use super::environments::{DeploymentV1, EnvironmentV1};
+use super::form::{Recorded as _, read};
+use super::validation::QueueRowV1;
 use super::{CommandIdV1, DigestV1, SCHEMA, TextV1};
 use crate::record::{RecordError, decode, encode};
 
@@ -47,6 +49,11 @@ enum RowV1<'a> {
     Repository(RepositoryV1<'a>),
     DeletedPackage(DeletedPackageV1<'a>),
     Validation(String, QueueRowV1),
+    Merge(MergeCommitV1),
+    MergedBy { commit: String, url: String },
+    Environment(EnvironmentV1),
+    Deployment(String, DeploymentV1),
+    RetainedPackage { package: PackageV1<'a>, environments: u64 },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -199,6 +206,9 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
             frozen_at: revision.frozen_at.get(),
         }),
         Row::PullRequest(pull_request) => pull_request.into(),
+        Row::Package(package) if package.environments > 0 => {
+            RowV1::RetainedPackage { package: package.into(), environments: package.environments }
+        }
         Row::Package(package) => RowV1::Package(package.into()),
         Row::Listed(facet, created_by, package) => {
             RowV1::Listed { facet: facet.digest(), created_by: created_by.number(), package: package.number() }
@@ -224,6 +234,10 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Repository(repository) => RowV1::Repository(repository.into()),
         Row::DeletedPackage(deleted) => RowV1::DeletedPackage(deleted.into()),
         Row::Validation(queue, row) => RowV1::Validation(queue.write(), row.write()),
+        Row::Merge(merge) => RowV1::Merge(merge.write()),
+        Row::MergedBy(commit, url) => RowV1::MergedBy { commit: commit.write(), url: url.write() },
+        Row::Environment(environment) => RowV1::Environment(environment.write()),
+        Row::Deployment(name, deployment) => RowV1::Deployment(name.write(), deployment.write()),
     };
     encode(SCHEMA, &row)
 }
@@ -280,5 +294,12 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::Repository(repository) => Row::Repository(repository.into()),
         RowV1::DeletedPackage(deleted) => Row::DeletedPackage(deleted.try_into()?),
         RowV1::Validation(queue, row) => Row::Validation(read(queue)?, read(row)?),
+        RowV1::Merge(merge) => Row::Merge(read(merge)?),
+        RowV1::MergedBy { commit, url } => Row::MergedBy(read(commit)?, read(url)?),
+        RowV1::Environment(environment) => Row::Environment(read(environment)?),
+        RowV1::Deployment(name, deployment) => Row::Deployment(read(name)?, read(deployment)?),
+        RowV1::RetainedPackage { package, environments } => {
+            Row::Package(Package { environments, ..package.try_into()? })
+        }
     })
 }

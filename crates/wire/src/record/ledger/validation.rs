@@ -3,8 +3,6 @@
 //! **The names and the order of the fields below are the format.** A field that is added in `domain` does not compile until it is listed
 //! here, where it needs a new version.
 
-mod form;
-
 use plimsoll_domain::ledger::packages::PackageId;
 use plimsoll_domain::ledger::validation::{
     Attempt, AttemptEnd, AttemptId, AttemptOutcome, Colour, Commit, CommitId, CommitRequests, Label, Line,
@@ -15,8 +13,7 @@ use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use self::form::structs;
-pub(crate) use self::form::{Form, Recorded, read};
+use super::form::{Form, Recorded, read, structs};
 use crate::record::RecordError;
 
 structs! {

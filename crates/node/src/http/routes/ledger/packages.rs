@@ -134,7 +134,7 @@ pub(super) fn event_of(writing: &Writing<'_>, by: Sequence) -> Result<packages::
     let event = writing.ledger.ledger().event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
     match event.event().map_err(LedgerError::from)?.body {
         EventBody::Packages(event) => Ok(event),
-        EventBody::Directives(_) | EventBody::Validation(_) | EventBody::FoundDone { .. } => Err(not_found("event")),
+        _ => Err(not_found("event")),
     }
 }
 

@@ -4,7 +4,8 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
-use plimsoll_wire::http::v1::PullRequestReport;
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_wire::http::v1::PutPullRequestState;
 use plimsoll_wire::problem::Kind;
 
 use super::Writing;
@@ -17,7 +18,8 @@ use crate::http::routes::problems::OfLedgerWrite;
 /// Report the state of a pull request
 ///
 /// Reporting a known state again changes nothing, and a merged pull request stays merged. You can report a pull request before a directive
-/// has it: the state is stored, and applies later.
+/// has it: the state is stored, and applies later. With `merge_commit`, `GET /where` finds the change on its branch whatever the commit's
+/// title is. A later `merge_commit` corrects an earlier one.
 #[utoipa::path(
     put,
     path = "/pull-requests/state",
@@ -26,30 +28,45 @@ use crate::http::routes::problems::OfLedgerWrite;
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
     ),
-    request_body = PullRequestReport,
-    responses((status = 200, description = "The state is stored.", body = PullRequestReport), OfLedgerWrite),
+    request_body = PutPullRequestState,
+    responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),
 )]
 pub(super) async fn put_state(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
     let mut writing = Writing::begin(&app, &head.headers)?;
     Query::none(&head.uri)?;
-    let report: PullRequestReport = writing.receive_json(&app, &head, body).await?;
+    let report: PutPullRequestState = writing.receive_json(&app, &head, body).await?;
 
     let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
     let state: PullRequestState = report.pr_state.parse().map_err(|rule| invalid("pr_state", rule))?;
-    let known = PullRequestReport { pr_url: url.to_string(), pr_state: state.name().to_owned() };
+    let merge_commit = report.merge_commit.as_deref().map(|commit| merge_commit(commit, state)).transpose()?;
+    let known = PutPullRequestState {
+        pr_url: url.to_string(),
+        pr_state: state.name().to_owned(),
+        merge_commit: merge_commit.as_ref().map(ToString::to_string),
+    };
     let told = Report { url: url.clone(), state, updated_at: None, repository: None };
     match writing.try_to_submit(Command::RecordPullRequest(told)).await {
         // Older versions know only pull requests that a directive has named.
-        Err(SubmitError::UpgradeNeeded) => {
-            writing.submit(Command::ReportPullRequest { url, state }).await.map_err(|error| {
-                match error.problem.known_kind() {
-                    Some(Kind::NotFound) => ApiError::new(Kind::NotFound, "no directive names this pull request"),
-                    _ => error,
-                }
-            })?
-        }
+        Err(SubmitError::UpgradeNeeded) => writing
+            .submit(Command::ReportPullRequest { url: url.clone(), state })
+            .await
+            .map_err(|error| match error.problem.known_kind() {
+                Some(Kind::NotFound) => ApiError::new(Kind::NotFound, "no directive names this pull request"),
+                _ => error,
+            })?,
         outcome => outcome.map_err(|error| writing.api_error(error))?,
     };
+    if let Some(commit) = merge_commit {
+        let recorded = writing.submit_as(writing.id.next(), Command::RecordMerge { url, commit }).await;
+        recorded.map_err(|error| writing.api_error(error))?;
+    }
     Ok(json(&known))
+}
+
+fn merge_commit(text: &str, state: PullRequestState) -> Result<CommitId, ApiError> {
+    if state != PullRequestState::Merged {
+        return Err(invalid("merge_commit", "needs the pr_state merged"));
+    }
+    CommitId::parse(text).map_err(|rule| invalid("merge_commit", rule))
 }

@@ -8,9 +8,8 @@ mod workers;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::response::{IntoResponse as _, Response};
+use http::Uri;
 use http::request::Parts;
-use http::{HeaderValue, StatusCode, Uri, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{QueueName, RequestNumber};
 use plimsoll_wire::problem::Kind;
@@ -18,13 +17,12 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::{Reading, to_json};
+use super::Reading;
+use super::tagged_reads::{PageParameters, ReadHeaders, tagged};
 use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{matches_none, name_in_path};
-use crate::http::freshness::STALENESS_MS;
+use crate::http::extract::name_in_path;
 use crate::http::queue_in_path::PREFIX;
-use crate::http::response::CACHE_CONTROL;
 use crate::validation::error::QueueError;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::worker_protocol::AttemptPath;
@@ -70,29 +68,6 @@ struct AttemptParameters {
     attempt: u64,
 }
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct PageParameters {
-    /// The maximum number of items. The default is 100.
-    #[param(minimum = 1, maximum = 1000)]
-    limit: Option<u32>,
-    /// The `next` of the previous page.
-    page: Option<String>,
-}
-
-#[derive(IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct ReadHeaders {
-    /// `latest` includes the latest changes of all nodes. Without it, the newest ones can be missing.
-    #[param(rename = "Plimsoll-Consistency")]
-    consistency: Option<String>,
-    /// The `ETag` of an earlier response.
-    #[param(rename = "If-None-Match")]
-    known: Option<String>,
-}
-
 fn queue_in_path<'a>(app: &'a App, tenant: &TenantId, uri: &Uri) -> Result<&'a Arc<QueueHandle>, ApiError> {
     let name = name_in_path(uri, PREFIX, "queue", QueueName::parse)?;
     app.queues.get(tenant, &name).ok_or_else(|| {
@@ -125,18 +100,6 @@ async fn begin_read<'a>(app: &'a App, head: &Parts) -> Result<(Reading<'a>, &'a 
     let reading = Reading::begin(app, &head.headers).await?;
     let queue = queue_in_path(app, &reading.tenant, &head.uri)?;
     Ok((reading, queue))
-}
-
-/// JSON with a digest of it as its entity tag, or 304 if the client has that.
-fn tagged(reading: &Reading<'_>, head: &Parts, body: &impl serde::Serialize) -> Result<Response, ApiError> {
-    let json = to_json(body);
-    let digest = &blake3::hash(&json).to_hex()[..32];
-    let tag = [(header::ETAG, HeaderValue::try_from(format!("\"{digest}\"")).expect("hex digits are visible ASCII"))];
-    if matches_none(&head.headers, digest)? {
-        let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, reading.age.clone())];
-        return Ok((StatusCode::NOT_MODIFIED, tag, headers).into_response());
-    }
-    Ok((tag, reading.answer_ready(json)).into_response())
 }
 
 impl From<QueueError> for ApiError {

@@ -11,7 +11,7 @@ use plimsoll_wire::problem::Kind;
 use super::ledger_of;
 use crate::github::Secret;
 use crate::github::delivery::{GithubDelivery, GithubPush};
-use crate::github::records::record;
+use crate::github::records::{record, record_merge};
 use crate::github::signature::{Signature, is_signed};
 use crate::github::webhook_reports;
 use crate::http::app::App;
@@ -29,7 +29,7 @@ const BODY_BYTES_MAX: usize = 25 << 20;
 
 /// Receive a GitHub webhook
 ///
-/// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. The event `push`
+/// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. It also reports its merge commit. The event `push`
 /// ingests the queues with that `repository` and branch. Other events have no effect.
 #[utoipa::path(
     post,
@@ -66,7 +66,8 @@ pub(super) async fn post_delivery(State(app): State<App>, request: Request) -> R
     let Some(report) = report else { return Ok(StatusCode::NO_CONTENT) };
     let ledger = ledger_of(&app)?;
     let reports = webhook_reports::reports(ledger.ledger(), &tenant, &report, delivery.is_of_state())?;
-    if reports.is_empty() {
+    let merge_commit = delivery.merge_commit();
+    if reports.is_empty() && merge_commit.is_none() {
         return Ok(StatusCode::NO_CONTENT);
     }
     let _permit = app.requests.limits.ledger_writes.acquire_for(&tenant)?;
@@ -74,6 +75,11 @@ pub(super) async fn post_delivery(State(app): State<App>, request: Request) -> R
         let key = delivery_key(&head.headers).filter(|_| told.url == report.url);
         let id = key.map_or_else(|| ledger.draw_command_id(), CommandId::Given);
         record(ledger, &tenant, id, told, news).await?;
+    }
+    if let Some(commit) = merge_commit {
+        for url in webhook_reports::merged_urls(ledger.ledger(), &tenant, &report)? {
+            record_merge(ledger, &tenant, url, commit.clone()).await?;
+        }
     }
     Ok(StatusCode::NO_CONTENT)
 }

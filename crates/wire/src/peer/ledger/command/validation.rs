@@ -4,7 +4,7 @@ use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, LineUpd
 use serde::{Deserialize, Serialize};
 
 use crate::record::RecordError;
-use crate::record::ledger::validation::{Form, Recorded, read};
+use crate::record::ledger::form::{Form, Recorded, read};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ActionV9 {

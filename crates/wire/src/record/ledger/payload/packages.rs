@@ -238,6 +238,7 @@ impl Fields {
             retention_class: self.required("retention_class", |class| RetentionClass::parse(class))?,
             expires_at,
             hold: None,
+            environments: 0,
             files_until: None,
             metadata: self.texts("metadata")?,
             files: 0,

@@ -2,11 +2,11 @@
 
 use plimsoll_domain::ledger::validation::{Cause, Event, LineUpdate, Notice, Queue, Request};
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 
+use super::{from_payload, to_payload};
 use crate::canonical::Value;
 use crate::record::RecordError;
-use crate::record::ledger::validation::{Form, Recorded, read};
+use crate::record::ledger::form::{Form, Recorded, read};
 
 /// The `subject_kind` of all events of a queue. Their `subject_id` is its name.
 pub const QUEUE_SUBJECT: &str = "queue";
@@ -101,13 +101,12 @@ pub(super) fn write(event: &Event) -> (&'static str, Value) {
             (WEBHOOK, PayloadV1 { webhook: Some(WebhookV1 { name: name.write(), up_to: up_to.write() }), ..common })
         }
     };
-    let json = serde_json::to_value(payload).expect("texts and numbers are JSON");
-    (event_type, canonical(json).expect("a payload is an object"))
+    (event_type, to_payload(payload))
 }
 
 /// `None` if a field is missing or breaks its rule.
 pub(super) fn parse(event_type: &str, queue: &str, payload: &Value) -> Option<Event> {
-    let payload: PayloadV1 = serde_json::from_str(&payload.to_json()).ok()?;
+    let payload: PayloadV1 = from_payload(payload)?;
     let cause = match event_type {
         CONFIGURED => Cause::Configured,
         LINE_UPDATED => Cause::LineUpdated(read(payload.update?).ok()?),
@@ -130,19 +129,5 @@ pub(super) fn parse(event_type: &str, queue: &str, payload: &Value) -> Option<Ev
         queue: read(payload.queue).ok()?,
         requests: read(payload.requests).ok()?,
         notices: read(payload.notices).ok()?,
-    })
-}
-
-/// Canonical values have no `null`: such a field is left out.
-fn canonical(json: Json) -> Option<Value> {
-    Some(match json {
-        Json::Null => return None,
-        Json::Bool(flag) => Value::Boolean(flag),
-        Json::Number(number) => Value::count(number.as_u64()?),
-        Json::String(text) => Value::Text(text),
-        Json::Array(values) => Value::List(values.into_iter().filter_map(canonical).collect()),
-        Json::Object(fields) => {
-            Value::Map(fields.into_iter().filter_map(|(name, value)| Some((name, canonical(value)?))).collect())
-        }
     })
 }

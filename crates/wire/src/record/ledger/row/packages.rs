@@ -212,6 +212,7 @@ impl TryFrom<PackageV1<'_>> for Package {
             created_at: UnixNanos::new(package.created_at),
             changed_by: Sequence::new(package.changed_by),
             finalized: finalized.transpose()?,
+            environments: 0,
             hold: package.hold.map(|reason| Reason::parse(reason.into_owned())).transpose()?,
             files_until: package.files_until.map(UnixNanos::new),
         })

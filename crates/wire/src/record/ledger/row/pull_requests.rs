@@ -2,13 +2,21 @@
 
 use std::borrow::Cow;
 
-use plimsoll_domain::ledger::directives::{DirectiveId, PullRequest, Repository, RepositoryId};
+use plimsoll_domain::ledger::directives::{
+    DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId,
+};
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{RevisionNumber, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::{RowV1, StateV1, TextV1, address};
 use crate::record::RecordError;
+use crate::record::ledger::form::{Form, Recorded, read, structs};
+
+structs! {
+    MergeCommit as MergeCommitV1 { url: PullRequestUrl, commit: CommitId, reported_by: Sequence, reported_at: UnixNanos }
+}
 
 /// Written only if [`RowV1::PullRequest`], which older versions read, cannot hold it.
 #[derive(Serialize, Deserialize)]

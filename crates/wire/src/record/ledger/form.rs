@@ -1,10 +1,12 @@
 //! Converts values of `domain` to plain texts, numbers and structs that serde can write, and validates them on the way back.
 
-use plimsoll_domain::ledger::packages::PackageId;
+use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl};
+use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
 use plimsoll_domain::ledger::validation::{
     AttemptOutcome, Colour, CommitId, Label, LinePosition, Mark, QueueName, RequestNumber, RequestState,
 };
-use plimsoll_domain::ledger::{Digest, Sequence};
+use plimsoll_domain::ledger::{Actor, Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -84,6 +86,12 @@ scalars! {
     Mark as String: ToString::to_string, |text| text.parse().ok();
     Digest as String: ToString::to_string, |text| text.parse().ok();
     PackageId as String: ToString::to_string, |text| text.parse().ok();
+    PackageName as String: ToString::to_string, |text| PackageName::parse(text).ok();
+    Subject as String: ToString::to_string, |text| Subject::parse(text).ok();
+    Actor as String: ToString::to_string, |text| Actor::parse(text).ok();
+    PullRequestUrl as String: ToString::to_string, |text| PullRequestUrl::parse(&text).ok();
+    EnvironmentName as String: ToString::to_string, |text| EnvironmentName::parse(text).ok();
+    EnvironmentUrl as String: ToString::to_string, |text| EnvironmentUrl::parse(text).ok();
     AttemptOutcome as String: |outcome| outcome.name().into(), |text| AttemptOutcome::parse(&text);
     Colour as String: |colour| colour.name().into(), |text| [Colour::Green, Colour::Red].into_iter().find(|colour| colour.name() == text);
     RequestState as String: |state| state.name().into(), |text| RequestState::ALL.into_iter().find(|state| state.name() == text);

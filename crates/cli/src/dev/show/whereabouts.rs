@@ -1,0 +1,144 @@
+//! One pull request goes its way through three regions, and a node that was cut off meanwhile tells where it is.
+
+use std::{fs, io};
+
+use anyhow::{Context as _, anyhow, ensure};
+use plimsoll_client::wire::http::v1::{PostTransition, ProducedRef, PutDirective, PutEnvironment, Whereabouts};
+use plimsoll_client::{Consistency, PostOptions, VersionPrecondition};
+use serde_json::json;
+use tokio::time::{Duration, Instant, sleep};
+
+use super::super::nodes::Site;
+use super::super::repository::{QUEUE, Repository};
+use super::validation::validate_head;
+use super::{ARTIFACT, PATIENCE, Stage, together};
+use crate::commands::package::{PushArguments, push_folder};
+use crate::commands::validation::short;
+use crate::commands::whereabouts::text;
+use crate::failure::Failure;
+use crate::printer::{Format, Printer};
+
+const TITLE: &str = "11. Where is my change?";
+
+/// The title of the directive, and of the commit.
+const CHANGE: &str = "Bring back the six-digit login code";
+
+/// How often the node that was cut off is asked.
+const PAUSE: Duration = Duration::from_millis(50);
+
+impl Stage<'_> {
+    pub(super) async fn show_whereabouts(&mut self) -> Result<(), Failure> {
+        let Some(repository) = self.repository.take() else {
+            let value = json!({"shows": "where", "skipped": "git is not installed"});
+            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed.\n"));
+        };
+        let number = repository.next_pull_request().await.context("cannot read the demo's repository")?;
+        let name = format!("acme/web#{number}");
+        let [first, second, last] = [0, 1, self.sites.len() - 1].map(|place| self.sites[place].region.clone());
+        open(self.first(), self.last(), number).await.context("cannot open a pull request")?;
+        self.say(&json!({"shows": "where", "opened": name}), || {
+            format!("{TITLE} A fix is asked for in {first}, and its pull request {name} is opened in {last}.")
+        })?;
+
+        self.last().client.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
+        together::parted(&self.sites).await?;
+        let commit = deliver(self.first(), &self.sites[1], &repository).await.context("cannot deliver the fix")?;
+        self.say(&json!({"shows": "where", "delivered": commit}), || {
+            format!(
+                "  Then {last} is cut off. The fix is merged as {}, validated and packaged in {second}, and deployed in {first}.\n",
+                short(&commit)
+            )
+        })?;
+        let behind = self.ask_last_until(&name, Consistency::Local, |answer| answer.cut_off).await?;
+        self.print_whereabouts(&format!("In {last}, while it is cut off:"), &behind)?;
+
+        self.last().client.set_cut(false).await.map_err(Failure::request("reconnect a node"))?;
+        together::joined(&self.sites).await?;
+        let current = self.ask_last_until(&name, Consistency::Latest, |answer| !answer.cut_off).await?;
+        self.repository = Some(repository);
+        self.print_whereabouts(&format!("In {last}, after it was reconnected:"), &current)
+    }
+
+    async fn ask_last_until(
+        &self,
+        name: &str,
+        consistency: Consistency,
+        is_wanted: impl Fn(&Whereabouts) -> bool,
+    ) -> Result<Whereabouts, Failure> {
+        let begun = Instant::now();
+        loop {
+            let answer = self.last().client.whereabouts(name, consistency).await;
+            let answer = answer.map_err(Failure::request(format!("find {name}")))?;
+            if is_wanted(&answer) {
+                return Ok(answer);
+            }
+            if begun.elapsed() > PATIENCE {
+                return Err(anyhow!(
+                    "the node has not noticed the change of its network after {} s",
+                    PATIENCE.as_secs()
+                )
+                .into());
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn print_whereabouts(&mut self, place: &str, answer: &Whereabouts) -> Result<(), Failure> {
+        self.say(&json!({"shows": "where", "answer": answer}), || {
+            format!("  {place}\n  $ plimsoll where {}\n  {}\n", answer.of, text(answer).replace('\n', "\n  "))
+        })
+    }
+}
+
+/// Both environments run the last green commit when the fix is asked for at one node, and its pull request is opened at another.
+async fn open(asking: &Site, opening: &Site, number: u64) -> anyhow::Result<()> {
+    let green =
+        asking.client.validation_queue(QUEUE, Consistency::Latest).await?.last_green.context("no commit is green")?;
+    let put = PutEnvironment { commit: Some(format!("acme/web@{}", green.commit)), ..PutEnvironment::default() };
+    for environment in ["eu-production", "us-production"] {
+        asking.client.put_environment(environment, &put, None).await?;
+    }
+    let url = format!("https://github.com/acme/web/pull/{number}");
+    let directive = PutDirective {
+        title: Some(CHANGE.to_owned()),
+        goal: "A login code has six digits.".to_owned(),
+        pr_url: Some(url.clone()),
+        ..PutDirective::default()
+    };
+    asking.client.put_directive(&format!("login-code-{number}"), &directive, VersionPrecondition::NotReplaced).await?;
+
+    let (target_repo, idempotency_key) = ("acme/web".to_owned(), format!("fix-{number}"));
+    let created_at = green.since;
+    let pending = ProducedRef::Pending { target_repo: target_repo.clone(), idempotency_key: idempotency_key.clone() };
+    let resolved = ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at };
+    for (status, produced) in [("in_review", pending), ("approved", resolved)] {
+        let transition = PostTransition {
+            artifact_id: ARTIFACT.to_owned(),
+            transition_id: format!("fix-{number}-{status}"),
+            status: status.to_owned(),
+            produced_refs: vec![produced],
+            committed_version: None,
+        };
+        opening.client.post_transition(&transition, &PostOptions::default()).await?;
+    }
+    // So that the node has the directive before it is cut off.
+    opening.client.whereabouts(ARTIFACT, Consistency::Latest).await?;
+    Ok(())
+}
+
+/// Merges, validates and packages the fix, and deploys it to one of the two environments. Returns its commit.
+async fn deliver(deploying: &Site, building: &Site, repository: &Repository) -> anyhow::Result<String> {
+    repository.merge(CHANGE, 6).await?;
+    let request = validate_head(building, repository).await?;
+    ensure!(request.state == "succeeded", "{} is {}", request.id, request.state);
+    let folder = tempfile::tempdir()?;
+    let site = folder.path().join("site");
+    fs::create_dir(&site).and_then(|()| fs::write(site.join("index.html"), "<h1>Log in</h1>\n"))?;
+    let arguments = PushArguments::of(&site, "plimsoll dev", &format!("acme/web@{}", request.commit));
+    let pushed =
+        push_folder(&building.client, &arguments, &mut Printer::new(Format::Text, io::sink(), io::sink())).await;
+    let manifest_digest = pushed.map_err(|failure| anyhow!(failure.summary()))?.package.manifest_digest;
+    let put = PutEnvironment { manifest_digest, ..PutEnvironment::default() };
+    deploying.client.put_environment("eu-production", &put, None).await?;
+    Ok(request.commit)
+}

@@ -1,0 +1,128 @@
+//! Commits as subjects of packages and deploy jobs name them: `acme/web@4f1c2e9`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use super::pull_request_name::RepositoryName;
+use crate::ledger::validation::CommitId;
+
+/// The first digits of a commit's id, or all of them, and perhaps its repository.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CommitRef {
+    /// The repository, if the text has `owner/name@` before the digits. A single word there may be the name of anything.
+    pub repository: Option<RepositoryName>,
+    /// 7 to 64 lower-case hex digits.
+    digits: Arc<str>,
+}
+
+impl CommitRef {
+    /// Reads the commit that a text ends in. Its digits are the whole text, or follow a character that is no letter or digit.
+    #[must_use]
+    pub fn at_end_of(text: &str) -> Option<Self> {
+        let before = text.trim_end_matches(char::is_alphanumeric);
+        let digits = &text[before.len()..];
+        if !(7..=64).contains(&digits.len()) || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return None;
+        }
+        if ends_in_uuid(text) {
+            return None;
+        }
+        let repository = before.strip_suffix('@').map(RepositoryName::new).filter(|name| name.as_str().contains('/'));
+        Some(Self { repository, digits: digits.to_ascii_lowercase().into() })
+    }
+
+    /// Reads a text that names nothing but a commit: its digits alone, after `@`, or at the end of a URL.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let commit = Self::at_end_of(text)?;
+        let before = &text[..text.len() - commit.digits.len()];
+        (before.is_empty() || before.ends_with('@') || (before.ends_with('/') && before.contains("://")))
+            .then_some(commit)
+    }
+
+    /// A commit with its whole id.
+    #[must_use]
+    pub fn new(repository: Option<RepositoryName>, commit: &CommitId) -> Self {
+        Self { repository, digits: commit.as_str().into() }
+    }
+
+    /// The digits, in lower case.
+    #[must_use]
+    pub fn digits(&self) -> &str {
+        &self.digits
+    }
+
+    /// The first seven digits, for messages.
+    #[must_use]
+    pub fn short(&self) -> &str {
+        &self.digits[..7]
+    }
+
+    /// Whether it can be a commit of this repository: the two do not name different ones.
+    #[must_use]
+    pub fn may_be_in(&self, repository: Option<&RepositoryName>) -> bool {
+        self.repository.as_ref().zip(repository).is_none_or(|(own, other)| own == other)
+    }
+
+    /// Whether the two name the same commit.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        (self.digits.starts_with(&*other.digits) || other.digits.starts_with(&*self.digits))
+            && self.may_be_in(other.repository.as_ref())
+    }
+}
+
+/// Its last group has 12 hex digits. The logs of builds have such subjects.
+fn ends_in_uuid(text: &str) -> bool {
+    let hex_digits = |group: &str| group.bytes().rev().take_while(u8::is_ascii_hexdigit).count();
+    text.rsplit('-').take(5).map(hex_digits).eq([12, 4, 4, 4, 8])
+}
+
+impl fmt::Display for CommitRef {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.repository {
+            Some(repository) => write!(formatter, "{repository}@{}", self.digits),
+            None => formatter.write_str(&self.digits),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subject_ends_in_a_commit_or_does_not() {
+        let read = |text: &str| CommitRef::at_end_of(text).map(|commit| commit.to_string());
+        for (text, commit) in [
+            ("Acme/Web@4F1C2E9", "acme/web@4f1c2e9"),
+            ("https://github.com/acme/web.git@4f1c2e9", "acme/web@4f1c2e9"),
+            ("site@4f1c2e9", "4f1c2e9"),
+            ("commit-4f1c2e9a", "4f1c2e9a"),
+            ("4f1c2e9", "4f1c2e9"),
+        ] {
+            assert_eq!(read(text).as_deref(), Some(commit), "{text}");
+        }
+        for text in ["acme/web@4f1c2e", "acme/web@main", "v4f1c2e9", "4f1c2e9-dirty", "ä4f1c2e9", &"a".repeat(65)] {
+            assert_eq!(read(text), None, "{text}");
+        }
+        assert_eq!(read("run/0198c0de-7b2a-7c11-9e53-4f1c2e9a0b7c"), None);
+    }
+
+    #[test]
+    fn an_id_that_ends_in_digits_is_no_commit() {
+        for text in ["4f1c2e9", "acme/web@4f1c2e9", "https://github.com/acme/web/commit/4f1c2e9"] {
+            assert_eq!(CommitRef::parse(text).unwrap().digits(), "4f1c2e9", "{text}");
+        }
+        for text in ["spec-1234567", "specs/1234567", "blake3:4f1c2e9"] {
+            assert_eq!(CommitRef::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_same_digits_in_another_repository_are_another_commit() {
+        let same = |one, other| CommitRef::parse(one).unwrap().is_same(&CommitRef::parse(other).unwrap());
+        assert!(same("acme/web@4f1c2e9", "4f1c2e9ab") && same("acme/web@4f1c2e9ab", "acme/web@4f1c2e9"));
+        assert!(!same("acme/web@4f1c2e9", "acme/api@4f1c2e9") && !same("4f1c2e9a", "4f1c2e9b"));
+    }
+}

@@ -1,0 +1,175 @@
+//! Pull requests as people name them: `acme/web#7`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use super::title::Mention;
+use crate::ledger::directives::PullRequestUrl;
+use crate::newtype::text_accessors;
+
+/// The part of a URL between repository and number at GitHub, Gitea and Forgejo, GitLab, and Bitbucket.
+const BEFORE_NUMBER: [&str; 5] = ["pull", "pulls", "-/merge_requests", "merge_requests", "pull-requests"];
+
+/// The same at Azure DevOps and Gerrit. Their URLs are compared with letter case, so they cannot be rebuilt from a name.
+const BEFORE_NUMBER_ELSEWHERE: [&str; 2] = ["pullrequest", "+"];
+
+/// The path of a repository at its forge, such as `acme/web`, in lower case.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RepositoryName(Arc<str>);
+
+text_accessors!(RepositoryName);
+
+impl RepositoryName {
+    /// Reads a name, or the URL of a repository. Any text is accepted: one that names no repository equals no other.
+    #[must_use]
+    pub fn new(text: &str) -> Self {
+        let path = match text.split_once("://") {
+            Some((_, address)) => address.split_once('/').map_or("", |(_, path)| path),
+            // The short form of ssh: `git@github.com:acme/web.git`.
+            None => text.rsplit_once(':').map_or(text, |(_, path)| path),
+        };
+        let path = path.trim_matches('/');
+        Self(path.strip_suffix(".git").unwrap_or(path).to_ascii_lowercase().into())
+    }
+}
+
+/// A pull request by its repository and its number, without its forge.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PullRequestName {
+    /// The repository.
+    pub repository: RepositoryName,
+    /// The number.
+    pub number: u64,
+}
+
+impl PullRequestName {
+    /// Reads `acme/web#7`, or GitLab's `acme/web!7`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let (repository, digits) = text.rsplit_once(['#', '!'])?;
+        let is_path = !repository.is_empty() && !repository.contains([':', ' ']);
+        Some(Self { number: number(digits).filter(|_| is_path)?, repository: RepositoryName::new(repository) })
+    }
+
+    /// The name in a URL; `None` for a forge whose URLs are not known.
+    #[must_use]
+    pub fn of(url: &PullRequestUrl) -> Option<Self> {
+        let (rest, digits) = url.as_str()[url.forge().len()..].rsplit_once('/')?;
+        let mut known = BEFORE_NUMBER.iter().chain(&BEFORE_NUMBER_ELSEWHERE);
+        let (path, before) = known.find_map(|before| Some((rest.strip_suffix(before)?.strip_suffix('/')?, *before)))?;
+        let segments: Vec<&str> = path.split('/').skip(1).collect();
+        let repository = match (&segments[..], before) {
+            (["projects", project, "repos", name], "pull-requests") => format!("{project}/{name}"),
+            ([owner @ .., "_git", name], _) => format!("{}/{name}", owner.join("/")),
+            (["c", name @ ..], "+") => name.join("/"),
+            _ => segments.join("/"),
+        };
+        Some(Self { repository: RepositoryName::new(&repository), number: number(digits)? })
+    }
+
+    /// The URLs that it could have at a forge, such as `https://github.com`.
+    #[must_use]
+    pub fn urls_at(&self, forge: &str) -> Vec<PullRequestUrl> {
+        let Self { repository, number } = self;
+        let usual = BEFORE_NUMBER.iter().map(|before| format!("{forge}/{repository}/{before}/{number}"));
+        let at_bitbucket_server = (repository.as_str().split_once('/'))
+            .map(|(project, name)| format!("{forge}/projects/{project}/repos/{name}/pull-requests/{number}"));
+        usual.chain(at_bitbucket_server).filter_map(|url| PullRequestUrl::parse(&url).ok()).collect()
+    }
+}
+
+impl fmt::Display for PullRequestName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}#{}", self.repository, self.number)
+    }
+}
+
+/// A pull request by its name, its URL, or both.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PullRequestId {
+    /// `None` for a forge whose URLs are not known.
+    pub name: Option<PullRequestName>,
+    /// `None` if only a name was given, or the title of a commit has it.
+    pub url: Option<PullRequestUrl>,
+    /// Whether it was named as at GitLab: `acme/web!7`.
+    pub is_merge_request: bool,
+}
+
+impl PullRequestId {
+    /// The pull request of a URL.
+    #[must_use]
+    pub fn at(url: PullRequestUrl) -> Self {
+        Self { name: PullRequestName::of(&url), url: Some(url), is_merge_request: false }
+    }
+
+    /// A pull request whose URL is not known.
+    #[must_use]
+    pub const fn named(name: PullRequestName, is_merge_request: bool) -> Self {
+        Self { name: Some(name), url: None, is_merge_request }
+    }
+
+    /// Whether a number in the title of a commit of its repository means this pull request. At GitLab, `#7` is an issue.
+    #[must_use]
+    pub fn is_meant_by(&self, mention: Mention) -> bool {
+        let is_at_gitlab =
+            || self.is_merge_request || self.url.as_ref().is_some_and(|url| url.as_str().contains("/merge_requests/"));
+        self.name.as_ref().is_some_and(|name| name.number == mention.number)
+            && (mention.is_merge_request || !is_at_gitlab())
+    }
+}
+
+/// Digits without a sign.
+pub(super) fn number(digits: &str) -> Option<u64> {
+    digits.parse().ok().filter(|_| !digits.starts_with('+'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn url(text: &str) -> PullRequestUrl {
+        PullRequestUrl::parse(text).unwrap()
+    }
+
+    #[test]
+    fn the_url_of_each_forge_has_a_name_that_leads_back_to_it() {
+        for (text, name) in [
+            ("https://github.com/Acme/Web/pull/7/files", "acme/web#7"),
+            ("https://codeberg.example/acme/web/pulls/7", "acme/web#7"),
+            ("https://gitlab.example/acme/team/web/-/merge_requests/7", "acme/team/web#7"),
+            ("https://bitbucket.example/acme/web/pull-requests/7/diff", "acme/web#7"),
+            ("https://git.example:8443/projects/ACME/repos/web/pull-requests/7/overview", "acme/web#7"),
+        ] {
+            let (url, name) = (url(text), PullRequestName::parse(name).unwrap());
+            assert_eq!(PullRequestName::of(&url).as_ref(), Some(&name), "{text}");
+            assert!(name.urls_at(url.forge()).contains(&url), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_urls_have_a_name_or_none() {
+        let name = |text| PullRequestName::of(&url(text)).map(|name| name.to_string());
+        assert_eq!(name("https://azure.example/Acme/Shop/_git/Web/pullrequest/7").unwrap(), "acme/shop/web#7");
+        assert_eq!(name("https://review.example/c/acme/Web/+/4711").unwrap(), "acme/web#4711");
+        assert_eq!(name("https://phabricator.example/D7"), None);
+        assert_eq!(name("https://forge.example/acme/web/issues/7"), None);
+    }
+
+    #[test]
+    fn a_repository_has_one_name() {
+        for text in ["Acme/Web", "https://github.com/acme/web.git", "git@github.com:acme/web.git", "acme/web/"] {
+            assert_eq!(RepositoryName::new(text).as_str(), "acme/web", "{text}");
+        }
+        assert_eq!(PullRequestName::parse("Acme/Web!7"), PullRequestName::parse("acme/web#7"));
+        for text in ["#7", "acme/web#", "acme/web#+7", "acme/web#7a", "https://github.com/acme/web#7"] {
+            assert_eq!(PullRequestName::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_issue_of_gitlab_is_not_its_merge_request() {
+        let id = PullRequestId::at(url("https://gitlab.example/acme/web/-/merge_requests/7"));
+        assert!(id.is_meant_by(Mention { number: 7, is_merge_request: true }));
+        assert!(!id.is_meant_by(Mention { number: 7, is_merge_request: false }));
+    }
+}

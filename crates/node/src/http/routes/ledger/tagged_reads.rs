@@ -1,0 +1,47 @@
+//! The parameters and entity tags that the reads of queues and environments have in common.
+
+use axum::response::{IntoResponse as _, Response};
+use http::request::Parts;
+use http::{HeaderValue, StatusCode, header};
+use utoipa::IntoParams;
+
+use super::{Reading, to_json};
+use crate::http::error::ApiError;
+use crate::http::extract::matches_none;
+use crate::http::freshness::STALENESS_MS;
+use crate::http::response::CACHE_CONTROL;
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "it only describes the API")]
+pub(super) struct PageParameters {
+    /// The maximum number of items. The default is 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u32>,
+    /// The `next` of the previous page.
+    page: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "it only describes the API")]
+pub(super) struct ReadHeaders {
+    /// `latest` includes the latest changes of all nodes. Without it, the newest ones can be missing.
+    #[param(rename = "Plimsoll-Consistency")]
+    consistency: Option<String>,
+    /// The `ETag` of an earlier response.
+    #[param(rename = "If-None-Match")]
+    known: Option<String>,
+}
+
+/// JSON with a digest of it as its entity tag, or 304 if the client has that.
+pub(super) fn tagged(reading: &Reading<'_>, head: &Parts, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+    let json = to_json(body);
+    let digest = &blake3::hash(&json).to_hex()[..32];
+    let tag = [(header::ETAG, HeaderValue::try_from(format!("\"{digest}\"")).expect("hex digits are visible ASCII"))];
+    if matches_none(&head.headers, digest)? {
+        let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, reading.age.clone())];
+        return Ok((StatusCode::NOT_MODIFIED, tag, headers).into_response());
+    }
+    Ok((tag, reading.answer_ready(json)).into_response())
+}

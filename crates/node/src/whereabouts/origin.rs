@@ -1,0 +1,50 @@
+//! The steps before the merge: what was asked for, and which artifacts track it.
+
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::ledger::directives::Directive;
+use plimsoll_domain::whereabouts::PullRequestId;
+use plimsoll_store::projection::Whole;
+
+use super::lookup::{Lookup, LookupError};
+use super::report::{Need, Report, TRACKED};
+
+const ASKED_FOR: &str = "asked_for";
+
+pub(super) async fn add_steps(lookup: &Lookup<'_>, id: &PullRequestId, report: &mut Report) -> Result<(), LookupError> {
+    let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
+    let pull_request = id.url.as_ref().map(|url| ledger.pull_request(tenant, url)).transpose()?.flatten();
+    for (directive, number) in pull_request.map(|known| known.revisions).unwrap_or_default() {
+        let Some(revision) = ledger.revision(tenant, &directive, number)? else { continue };
+        if report.title.is_none() {
+            report.title = ledger.directive(tenant, &directive)?.and_then(|known| known.title).map(String::from);
+        }
+        let step = report.add(ASKED_FOR, "frozen", Some(revision.frozen_at), format!("{directive}, revision {number}"));
+        (step.name, step.revision) = (Some(directive.into()), Some(number.number()));
+    }
+    for (id, artifact) in lookup.artifacts_of(id).await? {
+        add_artifact(&id, &artifact, report);
+    }
+    Ok(())
+}
+
+/// A directive that has no revision.
+pub(super) fn add_draft(directive: &Directive, report: &mut Report) {
+    let id = directive.id.to_string();
+    report.title = directive.title.clone().map(String::from);
+    let step = report.add(ASKED_FOR, "draft", Some(directive.written_at), id.clone());
+    step.name = Some(id);
+    report.wait_for(Need::PullRequest, None, "none was opened for the directive");
+}
+
+/// Not every artifact leads to a pull request, so it waits for one only while a ref is pending.
+pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whole, report: &mut Report) {
+    add_artifact(id, artifact, report);
+    if let Some(pending) = artifact.refs.iter().find(|produced| produced.resolution.is_none()) {
+        report.wait_for(Need::PullRequest, None, &format!("its ref in {} is pending", pending.key.target_repo));
+    }
+}
+
+fn add_artifact(id: &ArtifactId, Whole { winner, .. }: &Whole, report: &mut Report) {
+    let step = report.add(TRACKED, winner.status.as_str(), Some(winner.stamp.time), format!("{id}: {}", winner.status));
+    step.name = Some(id.to_string());
+}

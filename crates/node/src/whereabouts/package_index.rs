@@ -1,0 +1,115 @@
+//! The finalised packages of a tenant whose subjects end in a commit.
+//!
+//! The first request reads them from the ledger's state. Later ones read only the events since.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::id::{LedgerId, TenantId};
+use plimsoll_domain::ledger::Sequence;
+use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName};
+use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::record::ledger::RecordedEvent;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::task::yield_now;
+
+/// After more events than this, reading the packages again is cheaper.
+const EVENTS_MAX: u64 = 100_000;
+
+/// Other tasks run after this many events with about this many bytes, or after this many packages.
+const EVENT_PAGE: (usize, usize) = (1_000, 1 << 20);
+const PACKAGE_PAGE: usize = 100;
+
+#[derive(Default)]
+pub(super) struct PackageIndex(std::sync::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
+
+/// The index of one tenant.
+#[derive(Default)]
+pub(super) struct Builds {
+    by_id: BTreeMap<PackageId, Build>,
+    /// The ledger and the event that this is up to date with. Recovery starts a ledger with other events.
+    as_of: Option<(Option<LedgerId>, Sequence)>,
+}
+
+/// A package that was built from a commit.
+pub(super) struct Build {
+    pub(super) id: PackageId,
+    pub(super) name: PackageName,
+    pub(super) commit: CommitRef,
+    pub(super) created_by: Sequence,
+}
+
+impl PackageIndex {
+    /// The packages of a tenant as this node has them now.
+    pub(super) async fn read(
+        &self,
+        ledger: &Consensus,
+        tenant: &TenantId,
+    ) -> Result<OwnedMutexGuard<Builds>, LedgerError> {
+        let builds =
+            Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default());
+        let mut builds = builds.lock_owned().await;
+        // Read first: a package that changes meanwhile is read again by the next request.
+        let (id, last) = (ledger.id(), ledger.ledger().stream_head(tenant)?.last);
+        let is_near =
+            |seen: Sequence| last.number().checked_sub(seen.number()).is_some_and(|behind| behind <= EVENTS_MAX);
+        match builds.as_of {
+            Some((known, seen)) if known == id && is_near(seen) => {
+                builds.update(ledger.ledger(), tenant, seen, last).await?;
+            }
+            _ => *builds = Builds::load(ledger.ledger(), tenant).await?,
+        }
+        builds.as_of = Some((id, last));
+        Ok(builds)
+    }
+}
+
+impl Builds {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Build> {
+        self.by_id.values()
+    }
+
+    async fn load(ledger: &Ledger, tenant: &TenantId) -> Result<Self, LedgerError> {
+        let (mut builds, mut before) = (Self::default(), None);
+        loop {
+            let page = ledger.packages(tenant, &[Facet::status(true)], before, PACKAGE_PAGE)?;
+            builds.by_id.extend(page.packages.into_iter().filter_map(build));
+            before = page.next;
+            if before.is_none() {
+                return Ok(builds);
+            }
+            yield_now().await;
+        }
+    }
+
+    async fn update(
+        &mut self,
+        ledger: &Ledger,
+        tenant: &TenantId,
+        mut seen: Sequence,
+        last: Sequence,
+    ) -> Result<(), LedgerError> {
+        // The types that finalise, expire, restore and delete a package, and none about its files.
+        let is_of_package = |event: &RecordedEvent| event.kind.event_type.contains(".package.");
+        while seen < last {
+            let page = ledger.events(tenant, seen, EVENT_PAGE, is_of_package)?;
+            for id in page.events.iter().filter_map(|event| event.kind.subject_id.parse::<PackageId>().ok()) {
+                let package = ledger.package(tenant, id)?;
+                self.by_id.remove(&id);
+                self.by_id.extend(package.and_then(build));
+            }
+            // Without progress the replica is being replaced.
+            seen = if page.up_to > seen { page.up_to } else { last };
+            yield_now().await;
+        }
+        Ok(())
+    }
+}
+
+fn build(package: Package) -> Option<(PackageId, Build)> {
+    let Package { id, name, subject, created_by, finalized, .. } = package;
+    let commit = finalized.and_then(|_| CommitRef::at_end_of(subject.as_str()))?;
+    Some((id, Build { id, name, commit, created_by }))
+}

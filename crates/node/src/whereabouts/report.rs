@@ -1,0 +1,62 @@
+//! Collects the steps of a change, and picks what it waits for.
+
+use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::{WaitingFor, WhereStep, Whereabouts};
+
+/// The kind of the one step that is not read from the ledger.
+pub(crate) const TRACKED: &str = "tracked";
+
+/// Something that a change waits for. The first in this order is named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Need {
+    PullRequest,
+    Merge,
+    Validation,
+    Package,
+    Environment,
+    /// It is green in one queue, so a red release branch does not hide why it is not deployed.
+    AnotherValidation,
+    /// An environment that runs another branch, such as a preview.
+    AnotherEnvironment,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) title: Option<String>,
+    steps: Vec<WhereStep>,
+    needs: Vec<(Need, WaitingFor)>,
+}
+
+impl Report {
+    /// Adds a step, and returns it for its further fields.
+    pub(super) fn add(&mut self, kind: &str, state: &str, at: Option<UnixNanos>, message: String) -> &mut WhereStep {
+        let (kind, state, at) = (kind.to_owned(), state.to_owned(), at.map(UnixNanos::to_text));
+        self.steps.push_mut(WhereStep { kind, state, at, message, ..WhereStep::default() })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
+    /// `name` is that of a queue or an environment.
+    pub(super) fn wait_for(&mut self, need: Need, name: Option<&str>, reason: &str) {
+        let (kind, what) = match need {
+            Need::PullRequest => ("pull_request", "a pull request"),
+            Need::Merge => ("merge", "its merge"),
+            Need::Validation | Need::AnotherValidation => ("validation", "validation"),
+            Need::Package => ("package", "a package"),
+            Need::Environment | Need::AnotherEnvironment => ("environment", "an environment"),
+        };
+        let message = format!("{}: {reason}", name.unwrap_or(what));
+        self.needs.push((need, WaitingFor { kind: kind.to_owned(), name: name.map(str::to_owned), message }));
+    }
+
+    /// `None` if there is no step.
+    pub(super) fn into_answer(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
+        let Self { title, steps, needs } = self;
+        let waiting_for = needs.into_iter().min_by_key(|(need, _)| *need).map(|(_, waiting_for)| waiting_for);
+        let pr_url = url.map(|url| url.to_string());
+        (!steps.is_empty()).then(|| Whereabouts { of, title, pr_url, steps, waiting_for, ..Whereabouts::default() })
+    }
+}

@@ -1,0 +1,167 @@
+//! Finds the things that a text names.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::ledger::directives::{Directive, DirectiveId, PullRequestUrl};
+use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName};
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_store::projection::Whole;
+use plimsoll_wire::http::v1::WhereMatch;
+
+use super::lookup::{Lookup, LookupError, pull_request_of};
+
+/// The most matches that are listed.
+pub(super) const MATCHES_MAX: usize = 100;
+
+/// A thing that a text names. A directive or an artifact that has pull requests stands for those.
+#[derive(Debug)]
+pub(super) enum Match {
+    PullRequest(PullRequestId),
+    Commit(CommitRef),
+    Package(Box<Package>),
+    Directive(Box<Directive>),
+    Artifact(ArtifactId, Box<Whole>),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Matches {
+    pub(super) known: Vec<Match>,
+    /// A pull request or commit that has no row of its own. It matches if it turns out to have a step.
+    pub(super) guessed: Option<Match>,
+}
+
+pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, LookupError> {
+    let mut matches = Matches::default();
+    match text.split_once(':') {
+        Some(("directive", id)) => matches.add_directive(lookup, id)?,
+        Some(("artifact", id)) => matches.add_artifact(lookup, id).await?,
+        Some(("package", id)) => matches.add_packages(lookup, id)?,
+        _ => {}
+    }
+    if matches.known.is_empty() {
+        matches.add_pull_requests(lookup, text)?;
+        if let Some(commit) = CommitRef::parse(text).filter(|_| matches.guessed.is_none()) {
+            matches.add_commits(lookup, commit)?;
+        }
+        matches.add_directive(lookup, text)?;
+        matches.add_artifact(lookup, text).await?;
+        matches.add_packages(lookup, text)?;
+    }
+    Ok(matches)
+}
+
+/// The commits of branches and of reported merges that begin with these digits.
+pub(super) fn commits(lookup: &Lookup<'_>, wanted: &CommitRef) -> Result<BTreeSet<CommitId>, LedgerError> {
+    let (ledger, tenant, mut commits) = (lookup.ledger(), lookup.tenant, BTreeSet::new());
+    for (queue, repository) in lookup.queues() {
+        if wanted.may_be_in(repository.as_ref()) {
+            commits.extend(ledger.commits_by_prefix(tenant, &queue.settings.name, wanted.digits(), MATCHES_MAX)?);
+        }
+    }
+    for merged in ledger.merged_by(tenant, wanted.digits()).take(MATCHES_MAX) {
+        let (commit, url) = merged?;
+        if wanted.may_be_in(PullRequestName::of(&url).map(|name| name.repository).as_ref()) {
+            commits.insert(commit);
+        }
+    }
+    Ok(commits)
+}
+
+impl Matches {
+    fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
+        let (id, urls) = match (PullRequestUrl::parse(text), PullRequestName::parse(text)) {
+            (Ok(url), _) => (PullRequestId::at(url.clone()), Vec::from_iter(lookup.knows(&url)?.then_some(url))),
+            (_, Some(name)) => (PullRequestId::named(name.clone(), text.contains('!')), lookup.urls_of(&name)?),
+            _ => return Ok(()),
+        };
+        if urls.is_empty() && id.name.is_some() {
+            self.guessed = Some(Match::PullRequest(id));
+        }
+        urls.into_iter().for_each(|url| self.add_pull_request(PullRequestId::at(url)));
+        Ok(())
+    }
+
+    /// A directive and an artifact of the same name often have the same pull request.
+    fn add_pull_request(&mut self, new: PullRequestId) {
+        let is_same = |known: &Match| matches!(known, Match::PullRequest(id) if *id == new || (id.url.is_some() && id.url == new.url));
+        if !self.known.iter().any(is_same) {
+            self.guessed.take_if(|guessed| matches!(guessed, Match::PullRequest(id) if id.name == new.name));
+            self.known.push(Match::PullRequest(new));
+        }
+    }
+
+    fn add_commits(&mut self, lookup: &Lookup<'_>, wanted: CommitRef) -> Result<(), LedgerError> {
+        let found = commits(lookup, &wanted)?;
+        self.known.extend(found.iter().map(|id| Match::Commit(CommitRef::new(wanted.repository.clone(), id))));
+        if found.is_empty() {
+            self.guessed = Some(Match::Commit(wanted));
+        }
+        Ok(())
+    }
+
+    fn add_directive(&mut self, lookup: &Lookup<'_>, id: &str) -> Result<(), LedgerError> {
+        let Ok(id) = DirectiveId::parse(id) else { return Ok(()) };
+        let Some(directive) = lookup.ledger().directive(lookup.tenant, &id)? else { return Ok(()) };
+        let revisions = lookup.ledger().revisions(lookup.tenant, &id, None, MATCHES_MAX)?.revisions;
+        if revisions.is_empty() && !directive.is_retired {
+            self.known.push(Match::Directive(Box::new(directive)));
+        }
+        revisions.into_iter().for_each(|revision| self.add_pull_request(PullRequestId::at(revision.pull_request)));
+        Ok(())
+    }
+
+    async fn add_artifact(&mut self, lookup: &Lookup<'_>, id: &str) -> Result<(), LookupError> {
+        let Ok(id) = ArtifactId::parse(id) else { return Ok(()) };
+        let Some(artifact) = lookup.projections.projection(lookup.tenant, &id).await? else { return Ok(()) };
+        let mut pull_requests: Vec<PullRequestId> = artifact.refs.iter().filter_map(pull_request_of).collect();
+        if pull_requests.is_empty() {
+            self.known.push(Match::Artifact(id, Box::new(artifact)));
+        }
+        pull_requests.sort_by_key(|id| Reverse(id.name.as_ref().map(|name| name.number)));
+        pull_requests.into_iter().take(MATCHES_MAX).for_each(|id| self.add_pull_request(id));
+        Ok(())
+    }
+
+    /// By id, by digest, or by name.
+    fn add_packages(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
+        let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
+        let id = match text.to_ascii_lowercase().parse::<Digest>() {
+            Ok(digest) => ledger.package_by_manifest(tenant, &digest)?,
+            Err(_) => text.to_ascii_lowercase().parse().ok(),
+        };
+        let packages = match (id.map(|id| ledger.package(tenant, id)).transpose()?.flatten(), PackageName::parse(text))
+        {
+            (Some(package), _) => vec![package],
+            (None, Ok(name)) => ledger.packages(tenant, &[Facet::name(&name)], None, MATCHES_MAX)?.packages,
+            (None, Err(_)) => Vec::new(),
+        };
+        self.known.extend(packages.into_iter().map(|package| Match::Package(Box::new(package))));
+        Ok(())
+    }
+}
+
+impl Match {
+    pub(super) fn to_json(&self) -> WhereMatch {
+        let (kind, of, message) = match self {
+            Self::PullRequest(PullRequestId { name, url, .. }) => {
+                let (name, url) = (name.as_ref().map(ToString::to_string), url.as_ref().map(ToString::to_string));
+                ("pull_request", url.or_else(|| name.clone()).unwrap_or_default(), name.unwrap_or_default())
+            }
+            Self::Commit(commit) => ("commit", commit.to_string(), String::new()),
+            Self::Package(package) => {
+                ("package", format!("package:{}", package.id), format!("{} of {}", package.name, package.subject))
+            }
+            Self::Directive(directive) => {
+                let title = directive.title.as_ref().map(ToString::to_string);
+                ("directive", format!("directive:{}", directive.id), title.unwrap_or_default())
+            }
+            Self::Artifact(id, artifact) => ("artifact", format!("artifact:{id}"), artifact.winner.status.to_string()),
+        };
+        WhereMatch { kind: kind.to_owned(), of, message }
+    }
+}

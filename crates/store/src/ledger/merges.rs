@@ -1,0 +1,57 @@
+//! Reads the commits that have merged pull requests, and finds the forges of a tenant.
+
+use std::collections::BTreeSet;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::directives::{MergeCommit, PullRequestUrl};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::{Key, Row, Rows as _};
+
+use super::{Ledger, LedgerError, layout};
+use crate::engine::{Direction, KeyRange};
+
+/// A team has one forge or two. This bounds the cost of mistyped hosts.
+const FORGES_MAX: usize = 64;
+
+impl Ledger {
+    /// The commit that was reported to have merged a pull request.
+    pub fn merge_commit(&self, tenant: &TenantId, url: &PullRequestUrl) -> Result<Option<MergeCommit>, LedgerError> {
+        match self.tenant(tenant).row(&Key::Merge(url.clone()))? {
+            Some(Row::Merge(merge)) => Ok(Some(merge)),
+            _ => Ok(None),
+        }
+    }
+
+    /// The reported merge commits whose ids begin with these lower-case digits, each with its pull request.
+    pub fn merged_by(
+        &self,
+        tenant: &TenantId,
+        digits: &str,
+    ) -> impl Iterator<Item = Result<(CommitId, PullRequestUrl), LedgerError>> {
+        let pick = |row| if let Row::MergedBy(commit, url) = row { Some((commit, url)) } else { None };
+        self.scan_rows(tenant, (KeyRange::prefix(&layout::merged_by(tenant, digits)), Direction::Forward), pick)
+    }
+
+    /// The forges of all known pull requests, such as `https://github.com`. It reads one row of each.
+    pub fn forges(&self, tenant: &TenantId) -> Result<BTreeSet<String>, LedgerError> {
+        let url = |row| match row {
+            Row::PullRequest(pull_request) => Some(pull_request.url),
+            Row::Merge(merge) => Some(merge.url),
+            _ => None,
+        };
+        let mut forges = BTreeSet::new();
+        for key in [layout::pull_requests, layout::merges] {
+            let mut after = None;
+            for _ in 0..FORGES_MAX {
+                let range = KeyRange::prefix_after(&key(tenant, ""), after);
+                let Some(url) = self.scan_rows(tenant, (range, Direction::Forward), url).next().transpose()? else {
+                    break;
+                };
+                // No text has the byte 255, so this is after all addresses of the forge.
+                after = Some([key(tenant, &format!("{}/", url.forge())), vec![u8::MAX]].concat());
+                forges.insert(url.forge().to_owned());
+            }
+        }
+        Ok(forges)
+    }
+}

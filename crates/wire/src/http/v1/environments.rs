@@ -1,0 +1,84 @@
+//! The JSON of environments. Times are RFC 3339.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// What runs in an environment from now on. Give exactly one of `package_id`, `manifest_digest` and `commit`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(example = json!({"commit": "acme/web@4f1c2e9", "url": "https://eu.acme.example"}))]
+pub struct PutEnvironment {
+    /// The id of a finalized package.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_id: Option<String>,
+    /// The digest of a package's manifest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manifest_digest: Option<String>,
+    /// A commit whose build is not a package: 7 or more digits of its id, best with its repository, as `acme/web@4f1c2e9`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 256)]
+    pub commit: Option<String>,
+    /// Where people find the environment. It begins with `https://` or `http://`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 2048)]
+    pub url: Option<String>,
+}
+
+/// A place where software runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Environment {
+    /// Its name.
+    #[schema(example = "eu-production")]
+    pub name: String,
+    /// What runs there.
+    #[serde(flatten)]
+    pub current: Deployment,
+    /// The packages that it keeps from expiring: the one that runs, and the two before it.
+    pub retained_package_ids: Vec<String>,
+}
+
+/// One report of what runs in an environment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Deployment {
+    /// The version of the environment, for `If-Match`. It grows, but not by one.
+    pub version: u64,
+    /// The package; `null` if only a commit was reported.
+    #[schema(required = true)]
+    pub package_id: Option<String>,
+    /// The name of the package.
+    #[schema(required = true)]
+    pub package_name: Option<String>,
+    /// The digest of its manifest.
+    #[schema(required = true)]
+    pub manifest_digest: Option<String>,
+    /// The commit that was reported, or that the subject of the package ends in.
+    #[schema(required = true, example = "acme/web@4f1c2e9")]
+    pub commit: Option<String>,
+    /// Where people find the environment.
+    #[schema(required = true)]
+    pub url: Option<String>,
+    /// When it was reported.
+    pub deployed_at: String,
+    /// The name of the API token that reported it.
+    pub deployed_by: String,
+}
+
+/// A page of environments, by name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EnvironmentPage {
+    /// The environments of this page.
+    pub items: Vec<Environment>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
+
+/// A page of an environment's deployments, newest first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DeploymentPage {
+    /// The deployments of this page.
+    pub items: Vec<Deployment>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}

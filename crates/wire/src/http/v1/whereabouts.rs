@@ -1,0 +1,99 @@
+//! The JSON of `GET /where`. Times are RFC 3339. Kinds and states are texts, and may get new values.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// How far a change has come, and what it waits for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Whereabouts {
+    /// The change: its pull request if it has one, or else what was asked for.
+    #[schema(example = "acme/web#7")]
+    pub of: String,
+    /// The title of its directive, or else of its commit.
+    #[schema(required = true)]
+    pub title: Option<String>,
+    /// The URL of its pull request.
+    #[schema(required = true)]
+    pub pr_url: Option<String>,
+    /// Its steps, in the order of their kinds. A step that is not configured or not known is left out.
+    pub steps: Vec<WhereStep>,
+    /// What has to happen next; `null` if nothing is known to.
+    #[schema(required = true)]
+    pub waiting_for: Option<WaitingFor>,
+    /// If several things match: up to 100 of them, and there are no steps. Otherwise it is empty.
+    pub matches: Vec<WhereMatch>,
+    /// Changes of the ledger that are older than this many milliseconds are in the answer; `null` if the node cannot tell.
+    #[schema(required = true)]
+    pub staleness_ms: Option<u64>,
+    /// Whether the node has no contact with a quorum, and so answers with what it has.
+    pub cut_off: bool,
+}
+
+/// One step of a change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WhereStep {
+    /// `asked_for`, `tracked`, `merged`, `validated`, `packaged` or `running`.
+    pub kind: String,
+    /// By kind. `asked_for`: `frozen` or `draft`. `tracked`: the status of the artifact. `merged`: `open`, `closed`, `merged` or `reverted`.
+    /// `validated`: `green`, `red`, `building`, `waiting` or `never_checked`. `packaged`: `finalized` or `open`. `running`: `running`,
+    /// `behind`, `reverted` or `unknown`.
+    pub state: String,
+    /// Since when it has this state, if that is known.
+    #[schema(required = true)]
+    pub at: Option<String>,
+    /// The directive, artifact, queue, package or environment.
+    #[schema(required = true)]
+    pub name: Option<String>,
+    /// The same in a few words, for people.
+    #[schema(example = "4f1c2e9 on web/main")]
+    pub message: String,
+    /// The number of the directive's revision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+    /// The commit that merged or reverted the change, that is validated, that was packaged, or that runs. The last two have as many digits
+    /// as their producer gave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The package.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_id: Option<String>,
+    /// The digest of its manifest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manifest_digest: Option<String>,
+    /// How many commits the environment is behind the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commits_behind: Option<u64>,
+    /// The URL of the environment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// The request that validates `commit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<String>,
+    /// While the node is cut off, in steps with data of the ledger: how many milliseconds old that may be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub staleness_ms: Option<u64>,
+}
+
+/// The next thing that a change needs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WaitingFor {
+    /// `pull_request`, `merge`, `validation`, `package` or `environment`.
+    pub kind: String,
+    /// The queue or the environment.
+    #[schema(required = true)]
+    pub name: Option<String>,
+    /// What it waits for, and why, for people.
+    #[schema(example = "us-production: it runs 9a0b7c1, 3 commits older")]
+    pub message: String,
+}
+
+/// One of several things that match.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WhereMatch {
+    /// `pull_request`, `commit`, `artifact`, `directive` or `package`.
+    pub kind: String,
+    /// The value of `of` that asks for this one.
+    pub of: String,
+    /// A few words to tell it from the others.
+    pub message: String,
+}

@@ -1,0 +1,71 @@
+//! The commands, events and rows of environments and merge commits.
+
+use plimsoll_domain::id::LedgerId;
+use plimsoll_domain::ledger::directives::{self, PullRequestUrl};
+use plimsoll_domain::ledger::environments::{Command, EnvironmentName, EnvironmentUrl, Target};
+use plimsoll_domain::ledger::packages::{self, Manifest, Subject, Texts};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::{CommandBody, Decision, Digest, Expected, Refusal, Row, State, Version, decide};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::peer::ledger::{
+    Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question, known_since,
+};
+use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+
+use super::ledger::{PACKAGE, command, content};
+use super::{expect_frame, expect_record};
+
+const NOW: UnixNanos = UnixNanos::new(1_776_881_051_000_000_001);
+
+fn story() -> Vec<(&'static str, CommandBody)> {
+    let [production, preview] = ["eu-production", "preview"].map(|name| EnvironmentName::parse(name).unwrap());
+    let pull_request = PullRequestUrl::parse("https://github.com/acme/web/pull/7").unwrap();
+    let merge =
+        directives::Command::RecordMerge { url: pull_request, commit: CommitId::parse(&"4f".repeat(20)).unwrap() };
+    let (url, commit) = (EnvironmentUrl::parse("https://eu.example").ok(), Subject::parse("acme/web@4f4f4f4").unwrap());
+    let package =
+        Command::Deploy { name: production, target: Target::Package(PACKAGE), url, expected: Expected::Absent };
+    let commit = Command::Deploy {
+        name: preview.clone(),
+        target: Target::Commit(commit),
+        url: None,
+        expected: Expected::Unsaid,
+    };
+    let delete = Command::Delete { name: preview, expected: Expected::OneOf(vec![Version::new(5)]) };
+    vec![("merge", merge.into()), ("package", package.into()), ("commit", commit.into()), ("deleted", delete.into())]
+}
+
+#[test]
+fn golden_commands_events_and_rows_of_environments() {
+    let mut state = State::default();
+    let mut submit = |number, body: CommandBody| {
+        let Ok(Decision::Event(event)) = decide(&state, &command(number, body), NOW) else {
+            panic!("no event {number}")
+        };
+        state.fold(&event);
+        event
+    };
+    let (manifest, provenance) = (Manifest { digest: Digest::of(b"manifest"), size: 8, whole: None }, Texts::default());
+    submit(1, packages::Command::Create { id: PACKAGE, content: content(), expires_at: Some(NOW) }.into());
+    submit(2, packages::Command::Finalize { package: PACKAGE, provenance, version: Version::new(1), manifest }.into());
+    let mut commands = Vec::new();
+    for (number, (name, body)) in (3..).zip(story()) {
+        assert_eq!(known_since(&body), 10, "{name}");
+        commands.push(command(number, body.clone()));
+        let event = submit(number, body);
+        expect_record(&format!("where-event-{name}"), &event, &encode_event(&RecordedEvent::from(&event)), |bytes| {
+            decode_event(bytes).unwrap().event().unwrap()
+        });
+    }
+    let is_new = |row: &&Row| {
+        matches!(row, Row::Package(_) | Row::Merge(_) | Row::MergedBy(..) | Row::Environment(_) | Row::Deployment(..))
+    };
+    for (number, row) in (1..).zip(state.rows().filter(is_new)) {
+        expect_record(&format!("where-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
+    }
+    let question = Question::Commands { ledger: LedgerId::new(7), commands };
+    expect_frame(10, "ledger-asks-environment-commands", &question, &encode_question(&question), decode_question);
+    let refusals = [Refusal::NoSuchPackage, Refusal::PackageOpen];
+    let refused = Answer::Decided(refusals.map(|refusal| Decided::Refused { refusal, index: 9 }).into());
+    expect_frame(10, "ledger-answers-environment-refusals", &refused, &encode_answer(&refused), decode_answer);
+}
