@@ -7,6 +7,7 @@ mod ci_system;
 mod developer;
 mod git_server;
 mod queue;
+mod releaser;
 mod worker;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use plimsoll_node::validation::QueueSetup;
 use self::ci_system::CiSystem;
 use self::git_server::GitServer;
 pub(crate) use self::queue::SimulatedQueue;
+pub(crate) use self::releaser::PULL_REQUESTS;
 use crate::net::Weather;
 use crate::plan::Plan;
 
@@ -31,8 +33,8 @@ impl Queues {
     /// `None` if the scenario has no queues.
     pub(crate) fn of(plan: &Arc<Plan>, weather: &Weather) -> Option<Self> {
         let limits = plan.scenario.queue_limits()?;
-        let queue = |name| Arc::new(SimulatedQueue::new(name, limits, plan, weather));
-        Some(Self { with_ci: queue("ci/main"), with_workers: queue("workers/main") })
+        let queue = |name, repository| Arc::new(SimulatedQueue::new(name, repository, limits, plan, weather));
+        Some(Self { with_ci: queue("ci/main", "acme/web"), with_workers: queue("workers/main", "acme/api") })
     }
 
     pub(crate) fn all(&self) -> [&SimulatedQueue; 2] {
@@ -53,6 +55,6 @@ impl Queues {
     pub(crate) async fn run(self) {
         // Spare workers take over from silent ones, and would use a slot too many.
         let workers = (1..=self.with_workers.limits.slots + 2).map(|number| worker::run(&self.with_workers, number));
-        tokio::join!(join_all(self.all().map(developer::run)), join_all(workers));
+        tokio::join!(join_all(self.all().map(developer::run)), join_all(workers), releaser::run(&self.with_ci));
     }
 }

@@ -231,6 +231,7 @@ fn judged(
     verdict.broken.append(&mut broken(&run));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
     verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
+    verdict.broken.extend(found.disagreements.into_iter().map(|what| Broken { promise: "converge", what }));
     for (id, posted) in &run.seen.posted {
         let posts = verdict.posts.entry(posted.region.clone()).or_default();
         posts.posted += 1;

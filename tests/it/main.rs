@@ -29,3 +29,4 @@ mod shortages;
 mod tidy;
 mod uploads;
 mod validation;
+mod whereabouts;

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `packages` nginx,
-//! `validation` git, `events` nothing, the others root, iproute2 and iptables.
+//! `validation` and `where` git, `events` nothing, the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -21,6 +21,7 @@ mod purging;
 mod table;
 mod validation;
 mod visible;
+mod whereabouts;
 
 use std::process::ExitCode;
 
@@ -31,7 +32,7 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 10] = [
+const MEASURES: [Measure; 11] = [
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
@@ -42,6 +43,7 @@ const MEASURES: [Measure; 10] = [
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
     ("validation", "from an ingest to its build, and a thousand idle branches", validation::measure),
+    ("where", "where a change is, among 100,000 artifacts and 10,000 pull requests", whereabouts::measure),
 ];
 
 fn main() -> ExitCode {

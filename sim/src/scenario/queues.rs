@@ -32,6 +32,11 @@ impl super::Scenario {
         self.workload.directives > 0.0 || self.queue_limits().is_some()
     }
 
+    /// Whether pull requests are merged, packaged and deployed.
+    pub(crate) fn has_releases(&self) -> bool {
+        self.workload.packages > 0.0 && self.queue_limits().is_some()
+    }
+
     /// The logs of builds are packages too.
     pub(crate) fn needs_files(&self) -> bool {
         self.workload.packages > 0.0 || self.queue_limits().is_some()

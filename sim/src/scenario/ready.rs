@@ -10,7 +10,7 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 19] = [
+pub const READY: [Ready; 20] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
@@ -27,6 +27,7 @@ pub const READY: [Ready; 19] = [
     Ready { name: "jumping-clocks", text: include_str!("../../scenarios/jumping-clocks.toml") },
     Ready { name: "packages", text: include_str!("../../scenarios/packages.toml") },
     Ready { name: "validation", text: include_str!("../../scenarios/validation.toml") },
+    Ready { name: "where", text: include_str!("../../scenarios/where.toml") },
     Ready { name: "leaves", text: include_str!("../../scenarios/leaves.toml") },
     Ready { name: "rolling-upgrade", text: include_str!("../../scenarios/rolling-upgrade.toml") },
     Ready { name: "laptop-legion", text: include_str!("../../scenarios/laptop-legion.toml") },

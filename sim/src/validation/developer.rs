@@ -33,7 +33,7 @@ pub(super) async fn run(queue: &SimulatedQueue) {
 }
 
 /// Repeats an action with random pauses while the scenario lasts.
-async fn repeat(queue: &SimulatedQueue, pause_ms: Range<u64>, action: impl AsyncFn(&SimulatedQueue)) {
+pub(super) async fn repeat(queue: &SimulatedQueue, pause_ms: Range<u64>, action: impl AsyncFn(&SimulatedQueue)) {
     loop {
         sleep(queue.random_millis(pause_ms.clone())).await;
         if now() >= queue.plan.scenario.lasting {

@@ -29,6 +29,7 @@ const LATENCY_MS: Range<u64> = 5..60;
 /// A queue's repository and history, and its clients' way to the nodes.
 pub(crate) struct SimulatedQueue {
     name: &'static str,
+    repository_name: &'static str,
     pub(super) limits: QueueLimits,
     pub(super) plan: Arc<Plan>,
     pub(super) repository: FakeRepository,
@@ -38,10 +39,17 @@ pub(crate) struct SimulatedQueue {
 }
 
 impl SimulatedQueue {
-    pub(super) fn new(name: &'static str, limits: QueueLimits, plan: &Arc<Plan>, weather: &Weather) -> Self {
+    pub(super) fn new(
+        name: &'static str,
+        repository_name: &'static str,
+        limits: QueueLimits,
+        plan: &Arc<Plan>,
+        weather: &Weather,
+    ) -> Self {
         let seed = blake3::hash(format!("{} queue {name}", plan.seed).as_bytes());
         Self {
             name,
+            repository_name,
             limits,
             plan: Arc::clone(plan),
             repository: FakeRepository::default(),
@@ -54,6 +62,7 @@ impl SimulatedQueue {
     pub(super) fn settings(&self) -> QueueSettings {
         let tenant = TenantId::parse("acme").expect("it is a plain name");
         let mut settings = QueueSettings::new(tenant, QueueName::parse(self.name).expect("it is a plain name"));
+        settings.repository = Some(self.repository_name.to_owned());
         settings.max_concurrent = self.limits.slots;
         settings.deadline = self.limits.deadline;
         settings.lease = self.limits.lease;
@@ -101,6 +110,14 @@ impl SimulatedQueue {
         let outcome = answer.as_ref().map(|answer| (answer.status, answer.problem()));
         tracing::info!(node, path, ?outcome, "a call to a queue has ended");
         answer
+    }
+
+    /// Sends a request to a random node, and returns the body if it has succeeded.
+    pub(super) async fn send(&self, method: Method, path: &str, body: &Value) -> Option<Value> {
+        let (node, body) = (self.random_node(), if body.is_null() { String::new() } else { body.to_string() });
+        let answer = ask(&self.weather, Asking { body, ..Asking::of(node, method, path) }).await.ok()?;
+        tracing::info!(node, path, status = answer.status, "a call of the releaser has ended");
+        (answer.status < 300).then_some(answer.body)
     }
 
     pub(super) fn rng(&self) -> MutexGuard<'_, StdRng> {

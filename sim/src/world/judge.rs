@@ -3,6 +3,7 @@
 
 mod pulling;
 mod queues;
+mod whereabouts;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -45,6 +46,8 @@ pub(super) struct Found {
     pub(super) is_recovered: bool,
     /// The validation queues.
     pub(super) queues: Vec<QueueHistory>,
+    /// The pull requests of which nodes tell differently where they are.
+    pub(super) disagreements: Vec<String>,
     /// See [`crate::verdict::Verdict::converged`].
     pub(super) converged: Option<Duration>,
     /// What of a living cluster they lack.
@@ -294,6 +297,9 @@ impl Judge {
         let copies = timeout(self.plan.scenario.calm, self.ledgers_at_rest()).await;
         let copies = copies.context("the nodes do not come to the same number of events")??;
         self.find(|found| found.ledgers = copies);
+        if self.plan.scenario.has_releases() {
+            self.compare_whereabouts().await?;
+        }
         Ok(())
     }
 

@@ -33,6 +33,19 @@ fn a_seed_is_one_run_with_validation_queues() {
 }
 
 #[test]
+fn after_a_partition_all_nodes_agree_on_where_each_change_is() {
+    let folder = tempfile::TempDir::new().unwrap();
+    let trace = folder.path().join("trace").display().to_string();
+    let output = simulate(&["run", "where", "--seed", "2", "--trace", &trace]);
+    assert!(output.status.success(), "{}", text(&output));
+    let trace = std::fs::read_to_string(trace).unwrap();
+    let compared: String = trace.lines().filter(|line| line.contains("where a pull request is")).collect();
+    for kind in ["asked_for", "tracked", "merged", "validated", "packaged", "running"] {
+        assert!(compared.contains(&format!("kind: {kind:?}")), "no answer has the step {kind}");
+    }
+}
+
+#[test]
 fn two_seeds_are_two_runs() {
     let runs = ["1", "2"].map(|seed| text(&simulate(&["run", "--seed", seed, "--seconds", "2"])));
     assert_ne!(runs[0].lines().next(), runs[1].lines().next());

@@ -1,0 +1,84 @@
+//! Environments, and the packages that they retain.
+
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::{OTHER_TOKEN, READ_TOKEN};
+use plimsoll_tests::trunk::send;
+use serde_json::{Value, json};
+
+use super::team::Team;
+
+fn field_of(items: &[Value], field: &str) -> Vec<Value> {
+    items.iter().map(|item| item[field].clone()).collect()
+}
+
+#[test]
+fn an_environment_has_a_history_that_survives_a_restart_and_its_deletion() {
+    let mut team = Team::start(1);
+    let (preview, commits) = ("preview/Größe 7", ["aaaaaaa", "bbbbbbb", "aaaaaaa"]);
+    let versions =
+        commits.map(|commit| team.succeeds(&["deployed", commit, "--to", preview]).json()["version"].to_string());
+    assert_eq!(team.succeeds(&["deployed", "aaaaaaa", "--to", preview]).json()["version"].to_string(), versions[2]);
+    assert_eq!(
+        team.run(&["deployed", "ccccccc", "--to", preview, "--if-match", &versions[0]]).problem()["status"],
+        412
+    );
+    team.succeeds(&["deployed", "ccccccc", "--to", "eu"]);
+    team.trunk.kill_node(0);
+    team.trunk.start_node(0);
+
+    let listed = team.succeeds(&["environments", "--latest", "--all", "--limit", "1"]).lines();
+    assert_eq!(field_of(&listed, "name"), ["eu", preview]);
+    assert_eq!(team.run(&["--token", OTHER_TOKEN, "environments"]).json()["items"], json!([]));
+    assert_eq!(team.run(&["--token", OTHER_TOKEN, "environment", preview, "--history"]).problem()["status"], 404);
+    assert_eq!(team.run(&["--token", READ_TOKEN, "environment", preview, "--delete"]).problem()["status"], 403);
+    team.succeeds(&["environment", preview, "--delete"]);
+    assert_eq!(team.run(&["environment", preview]).problem()["status"], 404);
+    let history = team.succeeds(&["environment", preview, "--history", "--all", "--limit", "2"]).lines();
+    assert_eq!(field_of(&history, "commit"), commits);
+}
+
+#[test]
+fn a_wrong_report_names_its_field() {
+    let team = Team::start(1);
+    let open = json!({"name": "site", "producer": "ci", "subject": "acme/web@4f1c2e9", "retention_class": "transient"});
+    let open = send(team.trunk.node(), "POST", "/packages", &open).json()["id"].take();
+    for (body, status, words) in [
+        (json!({}), 422, "exactly one of"),
+        (json!({"commit": "4f1c2e9", "package_id": open}), 422, "exactly one of"),
+        (json!({"commit": "main"}), 422, "commit must be 7 or more hex digits"),
+        (json!({"commit": "4f1c2e9", "url": "eu.example"}), 422, "url must begin with https://"),
+        (json!({"manifest_digest": "blake3:013c"}), 422, "manifest_digest"),
+        (json!({"manifest_digest": format!("blake3:{}", "0".repeat(64))}), 404, "no such package"),
+        (json!({"package_id": open}), 409, "not finalised"),
+    ] {
+        let answer = send(team.trunk.node(), "PUT", "/environments/eu", &body);
+        assert!(answer.status == status && answer.text.contains(words), "{body}: {}", answer.text);
+    }
+    assert_eq!(team.succeeds(&["environments"]).json()["items"], json!([]));
+}
+
+#[test]
+fn the_package_that_runs_and_the_two_before_it_do_not_expire() {
+    let team = Team::start_with(1, "retention_classes = 'brief:2s'");
+    let push = |digit: &str| {
+        let package = team.package_with("site", &digit.repeat(40), &["--retention-class", "brief"]);
+        package["id"].as_str().unwrap().to_owned()
+    };
+    let exists = |path: &String| send(team.trunk.node(), "GET", path, &Value::Null).status == 200;
+    let packages = ["a", "b", "c", "d"].map(|digit| {
+        let mut id = String::new();
+        until("a package is deployed before it expires", || {
+            id = push(digit);
+            team.run(&["deployed", &id, "--to", "eu"]).code == 0
+        });
+        format!("/packages/{id}")
+    });
+    let (newer, statuses) = (format!("/packages/{}", push("e")), || packages.each_ref().map(exists));
+    until("a newer package and the oldest have expired", || !exists(&newer) && !statuses()[0]);
+    assert_eq!(statuses(), [false, true, true, true]);
+
+    assert_eq!(send(team.trunk.node(), "DELETE", &packages[3], &Value::Null).status, 204, "a deletion goes first");
+    assert_eq!(team.succeeds(&["environment", "eu"]).json()["commit"], format!("acme/web@{}", "d".repeat(40)));
+    team.succeeds(&["environment", "eu", "--delete"]);
+    until("the others have expired", || statuses() == [false; 4]);
+}
