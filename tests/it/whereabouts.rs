@@ -55,7 +55,11 @@ fn a_change_is_followed_from_its_directive_to_production_and_each_name_finds_it(
     let (id, of_commit) = (package["id"].as_str().unwrap(), format!("https://github.com/acme/web/commit/{merge}"));
     let pasted = " HTTPS://GitHub.com/Acme/Web/pull/7/files?w=1#diff ";
     let by_commit = [&merge, &merge[..7], &merge[..9].to_uppercase(), &of_commit];
-    for name in ["acme/web#7", pasted, "spec-login", "login-flow", "site", id, digest].into_iter().chain(by_commit) {
+    let (bare, of_one_commit) = (&SEVEN["https://".len()..], format!("{SEVEN}/commits/{merge}"));
+    for name in ["acme/web#7", pasted, bare, &of_one_commit, "spec-login", "login-flow", "site", id, digest]
+        .into_iter()
+        .chain(by_commit)
+    {
         assert_eq!(team.find(name)["steps"], answer["steps"], "{name}");
     }
     let shown = team.show("acme/web#7");

@@ -28,7 +28,7 @@ use repository::Repository;
 use show::{LEDGER_NODES_MIN, Stage};
 
 /// That a node is cut off is part of the show, so what its peers say of it is none of the log.
-const LOG: &str = "warn,plimsoll_cluster=error";
+const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off";
 
 /// What `dev` takes.
 #[derive(Debug, Args)]

@@ -38,6 +38,15 @@ fn an_environment_has_a_history_that_survives_a_restart_and_its_deletion() {
 }
 
 #[test]
+fn a_new_environment_and_another_repository_are_pointed_out() {
+    let team = Team::start(1);
+    let deploy = |commit| team.succeeds(&["deployed", commit, "--to", "eu", "--output", "text"]).remarks;
+    assert_eq!(deploy("acme/web@aaaaaaa"), "eu is a new environment.\n");
+    assert_eq!(deploy("acme/web@bbbbbbb"), "");
+    assert!(deploy("acme/api@ccccccc").starts_with("eu ran acme/web until now"));
+}
+
+#[test]
 fn a_wrong_report_names_its_field() {
     let team = Team::start(1);
     let open = json!({"name": "site", "producer": "ci", "subject": "acme/web@4f1c2e9", "retention_class": "transient"});

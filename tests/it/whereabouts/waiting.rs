@@ -41,5 +41,7 @@ fn a_wait_tells_red_withdrawn_and_timeout_apart() {
     let closed = "https://github.com/acme/web/pull/10";
     team.succeeds(&["directive", "report", closed, "closed"]);
     assert_eq!(wait(closed, &[]), 4);
-    assert_eq!(team.run(&["where", SEVEN, "--wait", "running"]).code, 2);
+    let with_goal = |goal| team.run(&["where", SEVEN, "--wait", goal, "--timeout", "0"]);
+    assert_eq!(["running", "green:web/mian"].map(|goal| with_goal(goal).code), [2, 5]);
+    assert!(with_goal("running:prodution").remarks.contains("there is no environment prodution"));
 }

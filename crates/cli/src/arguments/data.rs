@@ -20,7 +20,7 @@ use crate::commands::whereabouts::WhereArguments;
 pub(crate) enum DataCommand {
     /// Show how far a change has come, and what it waits for
     ///
-    /// The steps are: asked for, tracked, merged, validated, packaged, running. One that is not configured or not known is left out. If
+    /// The steps are: asked for, tracked, merged, green, packaged, running. One that is not configured or not known is left out. If
     /// several things match, the command lists them.
     ///
     /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0

@@ -1,9 +1,12 @@
 //! `plimsoll deployed`, `environments` and `environment`.
 
+use std::time::Duration;
+
 use clap::Args;
-use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{Deployment, Environment, PutEnvironment};
+use plimsoll_client::{Client, Consistency, PageQuery};
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::cluster::{NOTHING, table};
 use super::directive::to_the_second;
@@ -12,6 +15,9 @@ use super::validation::short;
 use crate::arguments::{ConsistencyArguments, PageArguments};
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
+
+/// How long `deployed` waits for the history, which it needs only for a remark.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The arguments of `deployed`.
 #[derive(Debug, Args)]
@@ -65,11 +71,32 @@ pub(super) async fn deployed(
     if environment.current.commit.is_none() {
         printer.remark("The subject of this package does not end in a commit, so `plimsoll where` cannot tell which changes it has.");
     }
+    if let Some(remark) = surprise(client, &environment).await {
+        printer.remark(remark);
+    }
     printer.answer(&environment, || {
         let Deployment { package_name, commit, version, .. } = &environment.current;
         let what: Vec<&str> = [package_name, commit].into_iter().flatten().map(String::as_str).collect();
         format!("{to} runs {} (environment version {version})", what.join(" of "))
     })
+}
+
+/// What a typo in a name, or two services with one name, would show as. The report is stored, so a failure to read is ignored.
+async fn surprise(client: &Client, Environment { name, current, .. }: &Environment) -> Option<String> {
+    let query = PageQuery { limit: Some(2), page: None };
+    let history =
+        timeout(HISTORY_TIMEOUT, client.environment_history(name, &query, Consistency::Local)).await.ok()?.ok()?;
+    let repository = |deployment: &Deployment| Some(deployment.commit.as_ref()?.rsplit_once('@')?.0.to_owned());
+    match &history.items[..] {
+        [first] if first == current => Some(format!("{name} is a new environment.")),
+        [_, before] => {
+            let (before, now) = repository(before).zip(repository(current)).filter(|(before, now)| before != now)?;
+            Some(format!(
+                "{name} ran {before} until now, and no longer counts for it. If {now} runs beside it, give each its own environment."
+            ))
+        }
+        _ => None,
+    }
 }
 
 pub(super) async fn list(

@@ -62,6 +62,12 @@ pub(super) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
 /// Each check needs a quorum: a node that is cut off could miss a revert or a rollback.
 async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Result<Gate<Whereabouts>, Failure> {
     let of = &arguments.of;
+    if let Goal::Green(Some(queue)) = goal {
+        client
+            .validation_queue(queue, Consistency::Local)
+            .await
+            .map_err(Failure::request(format!("read the queue {queue:?}")))?;
+    }
     let answer = match client.whereabouts(of, Consistency::Latest).await {
         Ok(answer) => answer,
         Err(error) if error.kind() == Some(Kind::NotFound) => {
@@ -78,11 +84,21 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
     if goal.is_reached(&answer) {
         return Ok(Gate::Open(answer));
     }
-    let detail = goal.obstacle(&answer);
-    if goal::is_withdrawn(&answer) {
-        return Err(Failure::Withdrawn { detail });
+    let (reason, is_red) = (goal.obstacle(&answer), arguments.fail_on_red && goal.is_red(&answer));
+    let detail = format!("{of} is not {goal}: {reason}");
+    match goal {
+        _ if goal::is_withdrawn(&answer) => Err(Failure::Withdrawn { detail }),
+        _ if is_red => Err(Failure::Red { detail }),
+        // Its first deployment may be on the way.
+        Goal::Running(name) if is_unknown(client, name).await => {
+            Ok(Gate::Closed(format!("there is no environment {name} yet")))
+        }
+        _ => Ok(Gate::Closed(reason)),
     }
-    if arguments.fail_on_red && goal.is_red(&answer) { Err(Failure::Red { detail }) } else { Ok(Gate::Closed(detail)) }
+}
+
+async fn is_unknown(client: &Client, environment: &str) -> bool {
+    client.environment(environment, Consistency::Local).await.is_err_and(|error| error.kind() == Some(Kind::NotFound))
 }
 
 /// The answer for people. Users' texts in it are escaped.

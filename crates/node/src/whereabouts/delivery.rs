@@ -17,8 +17,8 @@ use super::report::{Need, Report};
 /// The most packages that are shown: of each name the first that contains the change.
 const PACKAGES_MAX: usize = 100;
 
-/// How many deployments are read to find the first one with the change.
-const DEPLOYMENTS_MAX: usize = 100;
+/// How many deployments of an environment are read to find the first one with the change. This is most of the time of an answer.
+const DEPLOYMENTS_MAX: usize = 30;
 
 /// Other tasks run after this many environments.
 const ENVIRONMENT_PAGE: usize = 100;
@@ -192,7 +192,7 @@ impl Delivery<'_> {
 fn add_package(package: &Package, report: &mut Report) {
     let digest = package.finalized.as_ref().map(|finalized| finalized.manifest_digest.to_string());
     let (state, at, detail) = match package.finalized.as_ref().zip(digest.as_ref()) {
-        Some((finalized, digest)) => ("finalized", finalized.at, format!("{digest:.19}…")),
+        Some((finalized, digest)) => ("finalized", finalized.at, format!("{} {digest:.11}…", package.id)),
         None => ("open", package.created_at, "is not finalized".to_owned()),
     };
     let step = report.add("packaged", state, Some(at), format!("{} {detail}", package.name));

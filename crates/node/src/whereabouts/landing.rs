@@ -31,9 +31,8 @@ fn add_merges(landings: &[Landing], report: &mut Report) {
     for Landing { queue, presence, .. } in landings {
         let (first, last) = (presence.first(), presence.last());
         report.title.get_or_insert_with(|| first.title.to_string());
-        let mut turns = vec![(MERGED, first)];
-        turns.extend((first != last).then_some((if presence.is_reverted() { "reverted" } else { MERGED }, last)));
-        for (state, commit) in turns {
+        for (commit, has_it) in presence.turns() {
+            let state = if has_it { MERGED } else { "reverted" };
             let step =
                 report.add(MERGED, state, Some(commit.committed_at), format!("{} on {queue}", commit.id.short()));
             (step.name, step.commit) = (Some(queue.to_string()), Some(commit.id.to_string()));
@@ -80,7 +79,11 @@ fn add_pull_request(
         }
     };
     let commit = change.merge.as_ref().map(|merge| &merge.commit);
-    let message = commit.map_or_else(|| format!("the pull request is {state}"), |commit| commit.short().to_owned());
+    let mut message = commit.map_or_else(|| format!("the pull request is {state}"), |commit| commit.short().to_owned());
+    let has_unnamed_queue = || lookup.queues().iter().any(|(_, repository)| repository.is_none());
+    if let Some(repository) = change.repository().filter(|_| queues.is_empty() && has_unnamed_queue()) {
+        message = format!("{message} (no queue has repository = \"{repository}\")");
+    }
     report.add(MERGED, state.name(), since, message).commit = commit.map(ToString::to_string);
     match (state, queues.first(), commit) {
         (PullRequestState::Open, ..) => report.wait_for(Need::Merge, None, "the pull request is open"),

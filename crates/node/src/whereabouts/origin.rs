@@ -33,7 +33,7 @@ pub(super) fn add_draft(directive: &Directive, report: &mut Report) {
     report.title = directive.title.clone().map(String::from);
     let step = report.add(ASKED_FOR, "draft", Some(directive.written_at), id.clone());
     step.name = Some(id);
-    report.wait_for(Need::PullRequest, None, "none was opened for the directive");
+    report.wait_for(Need::PullRequest, None, "the directive has no pull request yet");
 }
 
 /// Not every artifact leads to a pull request, so it waits for one only while a ref is pending.

@@ -45,7 +45,7 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, L
     }
     if matches.known.is_empty() {
         matches.add_pull_requests(lookup, text)?;
-        if let Some(commit) = CommitRef::parse(text).filter(|_| matches.guessed.is_none()) {
+        if let Some(commit) = CommitRef::parse(text).filter(|_| matches.known.is_empty() && matches.guessed.is_none()) {
             matches.add_commits(lookup, commit)?;
         }
         matches.add_directive(lookup, text)?;
@@ -74,8 +74,13 @@ pub(super) fn commits(lookup: &Lookup<'_>, wanted: &CommitRef) -> Result<BTreeSe
 
 impl Matches {
     fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
-        let (id, urls) = match (PullRequestUrl::parse(text), PullRequestName::parse(text)) {
-            (Ok(url), _) => (PullRequestId::at(url.clone()), Vec::from_iter(lookup.knows(&url)?.then_some(url))),
+        // Browsers hide the scheme.
+        let with_scheme =
+            || PullRequestUrl::parse(&format!("https://{text}")).ok().filter(|url| url.forge().contains('.'));
+        let url =
+            PullRequestUrl::parse(text).ok().or_else(|| with_scheme().filter(|url| PullRequestName::of(url).is_some()));
+        let (id, urls) = match (url, PullRequestName::parse(text)) {
+            (Some(url), _) => (PullRequestId::at(url.clone()), Vec::from_iter(lookup.knows(&url)?.then_some(url))),
             (_, Some(name)) => (PullRequestId::named(name.clone(), text.contains('!')), lookup.urls_of(&name)?),
             _ => return Ok(()),
         };
@@ -154,7 +159,8 @@ impl Match {
             }
             Self::Commit(commit) => ("commit", commit.to_string(), String::new()),
             Self::Package(package) => {
-                ("package", format!("package:{}", package.id), format!("{} of {}", package.name, package.subject))
+                let message = format!("{} of {}, {:.19}Z", package.name, package.subject, package.created_at.to_text());
+                ("package", format!("package:{}", package.id), message)
             }
             Self::Directive(directive) => {
                 let title = directive.title.as_ref().map(ToString::to_string);

@@ -52,14 +52,15 @@ impl Goal {
             step,
             self,
         ) {
-            (Some(next), ..) => format!("it waits for {}", next.message),
+            (Some(next), ..) if next.name.is_some() => next.message.clone(),
+            (Some(next), ..) => next.message.split_once(": ").map_or(&*next.message, |(_, reason)| reason).to_owned(),
             (None, Some(step), Self::Green(_)) => format!("{} is {}", step.message, step.state.replace('_', " ")),
             (None, Some(step), Self::Running(_)) => step.message.clone(),
             (None, None, _) if is_withdrawn(answer) => "its pull request was closed without a merge".to_owned(),
             (None, None, Self::Green(queue)) => {
                 format!("it is not on the branch of {}", queue.as_deref().unwrap_or("a queue"))
             }
-            (None, None, Self::Running(name)) => format!("no environment {name} runs a known commit of its repository"),
+            (None, None, Self::Running(name)) => format!("{name} runs no known commit of its repository"),
         }
     }
 

@@ -107,7 +107,7 @@ impl<'a> Oracle<'a> {
                         .insert(environment.name.to_string(), digits_of(environment.current.subject.as_str()));
                 }
                 EventBody::Environments(environments::Event::Deleted(name)) => {
-                    drop(oracle.environments.remove(name.as_str()))
+                    oracle.environments.remove(name.as_str());
                 }
                 EventBody::FoundDone { .. } => {}
             }
@@ -269,15 +269,9 @@ impl<'a> Oracle<'a> {
 /// Returns the queues in which the change is not green.
 fn add_landings<'a>(landings: &[Landing<'a>], summary: &mut Summary) -> Vec<&'a str> {
     let has_it = |landing: &&Landing<'_>| landing.turns.len() % 2 == 1;
-    for landing @ Landing { queue, branch, turns } in landings {
-        summary.add("merged", "merged", queue, branch.line[turns[0]].as_str());
-        if let [_, .., last] = turns[..] {
-            summary.add(
-                "merged",
-                if has_it(&landing) { "merged" } else { "reverted" },
-                queue,
-                branch.line[last].as_str(),
-            );
+    for Landing { queue, branch, turns } in landings {
+        for (turn, state) in turns.iter().zip(["merged", "reverted"].into_iter().cycle()) {
+            summary.add("merged", state, queue, branch.line[*turn].as_str());
         }
     }
     let (present, mut not_green) = (landings.iter().filter(has_it).count(), Vec::new());

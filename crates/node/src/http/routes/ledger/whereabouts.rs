@@ -6,6 +6,8 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
@@ -45,7 +47,7 @@ pub(super) async fn get_where(State(app): State<App>, head: Parts) -> Result<Res
     let lookup =
         Lookup { tenant, consensus, projections: &app.projections, queues: &app.queues, indexes: &app.indexes };
     let mut found = answer(&lookup, text).await?.ok_or_else(|| {
-        let detail = format!("no pull request, commit, artifact, directive or package at this node matches {text:?}");
+        let detail = format!("nothing at this node matches it. {}", hint(text));
         reading.aged(ApiError::new(Kind::NotFound, detail))
     })?;
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
@@ -54,6 +56,18 @@ pub(super) async fn get_where(State(app): State<App>, head: Parts) -> Result<Res
         step.staleness_ms = found.staleness_ms;
     }
     Ok(reading.answer(&found))
+}
+
+fn hint(text: &str) -> &'static str {
+    if PullRequestUrl::parse(text).is_ok()
+        || PullRequestName::parse(text).is_some_and(|name| name.repository.as_str().contains('/'))
+    {
+        "A pull request is found by a directive, an artifact, a report of its state, or its number in a title on a queue with its `repository`"
+    } else if CommitRef::parse(text).is_some() {
+        "A commit is found on the branch of a queue, as a reported merge commit, or in the subject of a package"
+    } else {
+        "Give a pull request as its URL or owner/repo#7, 7 or more digits of a commit, a whole digest, or an id with its letter case"
+    }
 }
 
 /// A cluster that has no ledger still has artifacts.
