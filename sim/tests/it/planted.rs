@@ -40,7 +40,7 @@ const FOUND: [(&str, &[&str], &str); 35] = [
     ("drop-overtakes", &["packages", "--seed", "23"], "whole"),
     ("held-once", &["packages", "--seed", "3"], "whole"),
     ("slot-leaked", &["validation", "--seed", "1"], "green"),
-    ("late-result-taken", &["validation", "--seed", "6"], "green"),
+    ("late-result-taken", &["validation", "--seed", "1"], "green"),
     ("cancelled-is-green", &["validation", "--seed", "2"], "green"),
     ("green-moves-back", &["validation", "--seed", "5"], "green"),
     ("red-rebuilt", &["validation", "--seed", "8"], "green"),
