@@ -2,6 +2,7 @@
 //! new type.
 
 mod packages;
+mod structs;
 mod validation;
 
 use std::collections::BTreeMap;
@@ -12,11 +13,9 @@ use plimsoll_domain::ledger::directives::{
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version, environments};
 use plimsoll_domain::timestamp::UnixNanos;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value as Json;
 use thiserror::Error;
 
+use self::structs::{from_payload, to_payload};
 pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
 use super::form::Recorded;
@@ -108,30 +107,6 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
             (kind(event_type, QUEUE_SUBJECT, event.name.to_string()), payload)
         }
     }
-}
-
-/// A struct of texts and numbers as a payload.
-fn to_payload(form: impl Serialize) -> Value {
-    canonical(serde_json::to_value(form).expect("texts and numbers are JSON")).expect("a payload is an object")
-}
-
-/// `None` if a field is missing or has another type.
-fn from_payload<Form: DeserializeOwned>(payload: &Value) -> Option<Form> {
-    serde_json::from_str(&payload.to_json()).ok()
-}
-
-/// Canonical values have no `null`: such a field is left out.
-fn canonical(json: Json) -> Option<Value> {
-    Some(match json {
-        Json::Null => return None,
-        Json::Bool(flag) => Value::Boolean(flag),
-        Json::Number(number) => Value::count(number.as_u64()?),
-        Json::String(text) => Value::Text(text),
-        Json::Array(values) => Value::List(values.into_iter().filter_map(canonical).collect()),
-        Json::Object(fields) => {
-            Value::Map(fields.into_iter().filter_map(|(name, value)| Some((name, canonical(value)?))).collect())
-        }
-    })
 }
 
 fn text(text: &str) -> Value {

@@ -3,7 +3,7 @@
 use plimsoll_domain::ledger::validation::{Cause, Event, LineUpdate, Notice, Queue, Request};
 use serde::{Deserialize, Serialize};
 
-use super::{from_payload, to_payload};
+use super::structs::{from_payload, to_payload};
 use crate::canonical::Value;
 use crate::record::RecordError;
 use crate::record::ledger::form::{Form, Recorded, read};
