@@ -65,9 +65,7 @@ async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts
             return Ok(report.into_answer(id.to_string(), None));
         }
     };
-    if let Some(pull_request) = &change.pull_request {
-        origin::add_steps(lookup, pull_request, &mut report).await?;
-    }
+    origin::add_steps(lookup, &change, &mut report).await?;
     let landings = landing::add_steps(lookup, &change, &mut report).await?;
     delivery::add_steps(lookup, &change, &landings, &mut report).await?;
     let (name, url) = change.pull_request.map_or((None, None), |id| (id.name, id.url));

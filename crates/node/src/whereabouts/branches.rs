@@ -40,33 +40,27 @@ pub(super) struct Branches<'a> {
     lookup: &'a Lookup<'a>,
     change: &'a Change,
     queues: Vec<(&'a QueueHandle, Option<RepositoryName>)>,
+    /// The queues of the pull request's repository.
+    pub(super) own_queues: Vec<&'a str>,
     commit: Option<CommitId>,
     /// When the forge last saw the pull request open. An older commit with its number is of another one, as in a fork.
     open_at: Option<UnixNanos>,
 }
 
 impl<'a> Branches<'a> {
-    pub(super) fn new(lookup: &'a Lookup<'a>, change: &'a Change) -> Result<Self, LedgerError> {
-        let known = change.url().map(|url| lookup.ledger().pull_request(lookup.tenant, url)).transpose()?.flatten();
-        let open_at = known.filter(|known| known.state == PullRequestState::Open).and_then(|known| known.updated_at);
+    pub(super) fn new(lookup: &'a Lookup<'a>, change: &'a Change) -> Self {
+        let open = change.record.as_ref().filter(|record| record.state == PullRequestState::Open);
         let commit = change.commit().and_then(|commit| CommitId::parse(commit.digits()).ok());
-        Ok(Self { lookup, change, queues: lookup.queues(), commit, open_at })
-    }
-
-    fn is_own(&self, repository: Option<&RepositoryName>) -> bool {
-        repository.is_some() && repository == self.change.repository()
-    }
-
-    /// The queues of the pull request's repository.
-    pub(super) fn own_queues(&self) -> Vec<&str> {
-        let own = self.queues.iter().filter(|(_, repository)| self.is_own(repository.as_ref()));
-        own.map(|(queue, _)| queue.settings.name.as_str()).collect()
+        let queues = lookup.queues();
+        let own = queues.iter().filter(|(_, repository)| change.is_of(repository.as_ref()));
+        let own_queues = own.map(|(queue, _)| queue.settings.name.as_str()).collect();
+        Self { lookup, change, queues, own_queues, commit, open_at: open.and_then(|record| record.updated_at) }
     }
 
     /// The branches that the change is on, or was.
     pub(super) async fn landings(&self) -> Result<Vec<Landing>, LedgerError> {
         let direct = self.land_all(&[]).await?;
-        let is_all = direct.is_empty() || (direct.len() == 1 && self.own_queues().len() <= 1);
+        let is_all = direct.is_empty() || (direct.len() == 1 && self.own_queues.len() <= 1);
         // One branch may have got the change, or its revert, by merging another.
         if is_all { Ok(direct) } else { self.land_all(&direct).await }
     }
@@ -85,11 +79,11 @@ impl<'a> Branches<'a> {
         repository: Option<&RepositoryName>,
         known: &[Landing],
     ) -> Result<Option<Landing>, LedgerError> {
-        let is_own = self.is_own(repository);
+        let is_own = self.change.is_of(repository);
         let (by_title, by_commit) = match &self.change.asked_commit {
             Some(asked) => (false, asked.may_be_in(repository)),
             // The id of a commit is enough where a repository has no queue under its name, as after a rename.
-            None => (is_own, is_own || self.own_queues().is_empty()),
+            None => (is_own, is_own || self.own_queues.is_empty()),
         };
         let commit = self.commit.as_ref().filter(|_| by_commit);
         // This check keeps the lines of other queues out of memory.

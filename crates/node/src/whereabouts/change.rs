@@ -1,6 +1,6 @@
 //! Connects what was asked for with its pull request and its commit.
 
-use plimsoll_domain::ledger::directives::{MergeCommit, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{MergeCommit, PullRequest};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, mentions};
@@ -13,6 +13,8 @@ use super::search;
 #[derive(Debug, Default)]
 pub(super) struct Change {
     pub(super) pull_request: Option<PullRequestId>,
+    /// The ledger's record of that pull request.
+    pub(super) record: Option<PullRequest>,
     /// The reported merge of that pull request.
     pub(super) merge: Option<MergeCommit>,
     /// The commit that was asked for, by itself or by its package. Then only this commit counts: a script that waits for it must not be told
@@ -27,8 +29,12 @@ impl Change {
         if let (Some(name), None) = (&id.name, &id.url) {
             id.url = only(lookup.urls_of(name)?);
         }
-        let merge = id.url.as_ref().map(|url| lookup.ledger().merge_commit(lookup.tenant, url)).transpose()?.flatten();
-        Ok(Self { pull_request: Some(id), merge, ..Self::default() })
+        let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
+        let (record, merge) = match &id.url {
+            Some(url) => (ledger.pull_request(tenant, url)?, ledger.merge_commit(tenant, url)?),
+            None => (None, None),
+        };
+        Ok(Self { pull_request: Some(id), record, merge, ..Self::default() })
     }
 
     pub(super) async fn of_commit(lookup: &Lookup<'_>, commit: CommitRef) -> Result<Self, LedgerError> {
@@ -57,14 +63,14 @@ impl Change {
         self.asked_commit.clone().or_else(reported)
     }
 
-    /// The URL of its pull request.
-    pub(super) fn url(&self) -> Option<&PullRequestUrl> {
-        self.pull_request.as_ref()?.url.as_ref()
-    }
-
     /// The repository of its pull request.
     pub(super) fn repository(&self) -> Option<&RepositoryName> {
         Some(&self.pull_request.as_ref()?.name.as_ref()?.repository)
+    }
+
+    /// Whether its pull request is known to be in this repository.
+    pub(super) fn is_of(&self, repository: Option<&RepositoryName>) -> bool {
+        repository.is_some() && repository == self.repository()
     }
 
     /// The pull request that has brought a commit onto a branch: by a report, or else by a title.

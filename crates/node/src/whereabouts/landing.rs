@@ -16,10 +16,10 @@ pub(super) async fn add_steps(
     change: &Change,
     report: &mut Report,
 ) -> Result<Vec<Landing>, LedgerError> {
-    let branches = Branches::new(lookup, change)?;
+    let branches = Branches::new(lookup, change);
     let landings = branches.landings().await?;
     if landings.is_empty() {
-        add_pull_request(lookup, change, &branches.own_queues(), report)?;
+        add_pull_request(lookup, change, &branches.own_queues, report)?;
     }
     add_merges(&landings, report);
     add_validations(&landings, report);
@@ -65,8 +65,7 @@ fn add_pull_request(
     report: &mut Report,
 ) -> Result<(), LedgerError> {
     let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
-    let known = change.url().map(|url| ledger.pull_request(tenant, url)).transpose()?.flatten();
-    let (state, since) = match (&change.merge, known) {
+    let (state, since) = match (&change.merge, &change.record) {
         (Some(merge), _) => (PullRequestState::Merged, Some(merge.reported_at)),
         (None, Some(known)) => (known.state, ledger.event(tenant, known.since)?.map(|event| event.origin.created_at)),
         (None, None) => {

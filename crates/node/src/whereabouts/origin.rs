@@ -2,18 +2,18 @@
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::directives::Directive;
-use plimsoll_domain::whereabouts::PullRequestId;
 use plimsoll_store::projection::Whole;
 
+use super::change::Change;
 use super::lookup::{Lookup, LookupError};
 use super::report::{Need, Report, TRACKED};
 
 const ASKED_FOR: &str = "asked_for";
 
-pub(super) async fn add_steps(lookup: &Lookup<'_>, id: &PullRequestId, report: &mut Report) -> Result<(), LookupError> {
+pub(super) async fn add_steps(lookup: &Lookup<'_>, change: &Change, report: &mut Report) -> Result<(), LookupError> {
+    let Some(id) = &change.pull_request else { return Ok(()) };
     let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
-    let pull_request = id.url.as_ref().map(|url| ledger.pull_request(tenant, url)).transpose()?.flatten();
-    for (directive, number) in pull_request.map(|known| known.revisions).unwrap_or_default() {
+    for (directive, number) in change.record.iter().flat_map(|record| record.revisions.clone()) {
         let Some(revision) = ledger.revision(tenant, &directive, number)? else { continue };
         if report.title.is_none() {
             report.title = ledger.directive(tenant, &directive)?.and_then(|known| known.title).map(String::from);

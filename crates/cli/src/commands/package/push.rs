@@ -104,6 +104,8 @@ pub(in crate::commands) async fn push(
     printer.flush()?;
     printer.remark(match package.file_count {
         0 => "the folder has no files: the package is empty".to_owned(),
+        1 if *sent == 0 => "1 file, which was already stored".to_owned(),
+        1 => "1 file, uploaded".to_owned(),
         files => format!("{files} files, {sent} of them uploaded; the others were already stored"),
     });
     printer.remark(format!(

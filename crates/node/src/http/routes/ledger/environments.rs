@@ -15,13 +15,12 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::tagged_reads::{PageParameters, ReadHeaders, tagged};
-use super::{Reading, Writing, entity_tag};
+use super::tagged_reads::{PageParameters, ReadHeaders, tagged, with_tag};
+use super::{Reading, Writing, entity_tag, to_json};
 use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, expected_version, matches_none, name_in_path};
-use crate::http::freshness::STALENESS_MS;
-use crate::http::response::{CACHE_CONTROL, json};
+use crate::http::extract::{Query, expected_version, name_in_path};
+use crate::http::response::json;
 use crate::http::routes::page::{self, List};
 use crate::http::routes::problems::{OfEnvironmentWrite, OfLedgerRead};
 
@@ -90,13 +89,7 @@ pub(super) async fn get_environment(State(app): State<App>, head: Parts) -> Resu
     Query::none(&head.uri)?;
     let environment = reading.ledger.ledger().environment(&reading.tenant, &name)?;
     let environment = environment.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
-    let version = environment.current.version();
-    let tag = [(header::ETAG, entity_tag(version))];
-    if matches_none(&head.headers, &version.to_string())? {
-        let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, reading.age)];
-        return Ok((StatusCode::NOT_MODIFIED, tag, headers).into_response());
-    }
-    Ok((tag, reading.answer(&shown(&environment))).into_response())
+    with_tag(&reading, &head, &environment.current.version().to_string(), to_json(&shown(&environment)))
 }
 
 /// List the deployments of an environment

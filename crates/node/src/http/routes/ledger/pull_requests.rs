@@ -18,8 +18,8 @@ use crate::http::routes::problems::OfLedgerWrite;
 /// Report the state of a pull request
 ///
 /// Reporting a known state again changes nothing, and a merged pull request stays merged. You can report a pull request before a directive
-/// has it: the state is stored, and applies later. With `merge_commit`, `GET /where` finds the change on its branch whatever the commit's
-/// title is. A later `merge_commit` corrects an earlier one.
+/// has it: the state is stored, and applies later. With `merge_commit`, `GET /where` finds the change on its branch even if the commit's
+/// title lacks the number. A later `merge_commit` corrects an earlier one.
 #[utoipa::path(
     put,
     path = "/pull-requests/state",

@@ -37,11 +37,16 @@ pub(super) struct ReadHeaders {
 /// JSON with a digest of it as its entity tag, or 304 if the client has that.
 pub(super) fn tagged(reading: &Reading<'_>, head: &Parts, body: &impl serde::Serialize) -> Result<Response, ApiError> {
     let json = to_json(body);
-    let digest = &blake3::hash(&json).to_hex()[..32];
-    let tag = [(header::ETAG, HeaderValue::try_from(format!("\"{digest}\"")).expect("hex digits are visible ASCII"))];
-    if matches_none(&head.headers, digest)? {
+    let digest = blake3::hash(&json).to_hex();
+    with_tag(reading, head, &digest[..32], json)
+}
+
+/// The same with an entity tag of letters and digits.
+pub(super) fn with_tag(reading: &Reading<'_>, head: &Parts, tag: &str, json: Vec<u8>) -> Result<Response, ApiError> {
+    let etag = [(header::ETAG, HeaderValue::try_from(format!("\"{tag}\"")).expect("the tag is visible ASCII"))];
+    if matches_none(&head.headers, tag)? {
         let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, reading.age.clone())];
-        return Ok((StatusCode::NOT_MODIFIED, tag, headers).into_response());
+        return Ok((StatusCode::NOT_MODIFIED, etag, headers).into_response());
     }
-    Ok((tag, reading.answer_ready(json)).into_response())
+    Ok((etag, reading.answer_ready(json)).into_response())
 }
