@@ -172,6 +172,23 @@ fn golden_events_and_rows_of_the_ledger() {
     }
 }
 
+/// The region is one more field of the payload, which a reader that does not know it skips.
+#[test]
+fn golden_event_with_its_region() {
+    let region = plimsoll_domain::id::Region::parse("eu").unwrap();
+    let (_, events) = story();
+    for (name, event) in &events {
+        let recorded = RecordedEvent::new(event, Some(&region));
+        assert_eq!(recorded.event().unwrap(), *event, "{name}");
+        let is_manifest = recorded.kind.event_type == "v1.package.finalized";
+        assert_eq!(recorded.region().as_ref(), (!is_manifest).then_some(&region), "{name}");
+    }
+    let recorded = RecordedEvent::new(&events[0].1, Some(&region));
+    expect_record("ledger/event-with-region", &recorded, &record::encode_event(&recorded), |bytes| {
+        record::decode_event(bytes).unwrap()
+    });
+}
+
 /// What a forge tells of a pull request.
 fn recorded(state: &str, seconds: u64) -> Command {
     command(

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use plimsoll_domain::id::NodeId;
 use plimsoll_domain::ledger::Command;
 use plimsoll_wire::peer::ledger::Decided;
 use tokio::sync::{mpsc, oneshot};
@@ -21,9 +22,9 @@ pub(super) struct CommandQueue(pub(super) mpsc::Sender<Request>);
 
 impl CommandQueue {
     /// Enqueues a command and waits for its decision. A full queue rejects it at once.
-    pub(super) async fn submit(&self, command: Command, since: Instant, deadline: Instant) -> Decided {
+    pub(super) async fn submit(&self, command: Command, sender: NodeId, since: Instant, deadline: Instant) -> Decided {
         let (reply, decided) = oneshot::channel();
-        if self.0.try_send(Request { command, since, reply }).is_err() {
+        if self.0.try_send(Request { command, sender, since, reply }).is_err() {
             return Decided::NotTaken;
         }
         timeout_at(deadline, decided).await.ok().and_then(Result::ok).unwrap_or(Decided::Unknown)
@@ -33,6 +34,8 @@ impl CommandQueue {
 /// A queued command. Its timeouts count from `since`.
 pub(super) struct Request {
     pub(super) command: Command,
+    /// The node that accepted it from the client.
+    pub(super) sender: NodeId,
     pub(super) since: Instant,
     pub(super) reply: oneshot::Sender<Decided>,
 }

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::{
     Applied, Command, CommandId, Decision, Digest, Draft, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, decide,
 };
@@ -108,7 +108,7 @@ impl Decider<'_> {
         let states: BTreeMap<TenantId, TenantState> =
             tenants.map(|tenant| (tenant.clone(), self.shared.ledger().tenant(tenant))).collect();
         let mut drafts: BTreeMap<_, _> = states.iter().map(|(tenant, state)| (tenant, Draft::over(state))).collect();
-        let now = (self.shared.ledger_clock)();
+        let (now, regions) = ((self.shared.ledger_clock)(), self.regions());
         let (mut bytes, mut overflow) = (0, None);
         let mut requests = requests.into_iter();
         for mut request in requests.by_ref() {
@@ -123,7 +123,7 @@ impl Decider<'_> {
                 Ok((Decision::Done { by }, _)) => batch.read_only.push(ReadOnly { request, result: Ok(by) }),
                 Ok((Decision::Refused(refusal), _)) => batch.read_only.push(ReadOnly { request, result: Err(refusal) }),
                 Ok((Decision::Event(event), missing_text)) => {
-                    let recorded = RecordedEvent::from(&event);
+                    let recorded = RecordedEvent::new(&event, regions.get(&request.sender));
                     // A committed event that does not decode would stop every member, also after a restart.
                     if let Err(error) = recorded.event() {
                         fail_unreadable(request, &error.into());
@@ -151,6 +151,12 @@ impl Decider<'_> {
         }
         self.requeue(overflow.into_iter().chain(requests));
         batch
+    }
+
+    /// The regions to record in events, by node. A single node records none.
+    fn regions(&self) -> BTreeMap<NodeId, Region> {
+        let members = self.shared.peers.members();
+        if members.len() > 1 { members.into_iter().collect() } else { BTreeMap::new() }
     }
 
     /// The long text of a command, unless it is completely replicated already.

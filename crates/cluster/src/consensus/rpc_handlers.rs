@@ -63,7 +63,7 @@ pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -
             replica.stream_heads()?.into_iter().map(|(tenant, stream_head)| (tenant, stream_head.last)).collect(),
         ),
         (Question::Commands { ledger, commands }, Some(seat)) if ledger == seat.id.ledger && seat.is_leader() => {
-            Answer::Decided(decide_forwarded(shared, commands).await)
+            Answer::Decided(decide_forwarded(shared, asker, commands).await)
         }
         (Question::ReadFrom(ledger), Some(seat)) if ledger == seat.id.ledger && seat.is_leader() => {
             let deadline = Instant::now() + shared.timing().quorum;
@@ -117,10 +117,10 @@ async fn append_entries(
     Ok(answer)
 }
 
-async fn decide_forwarded(shared: &Shared, commands: Vec<Command>) -> Vec<Decided> {
+async fn decide_forwarded(shared: &Shared, sender: NodeId, commands: Vec<Command>) -> Vec<Decided> {
     let now = Instant::now();
     let deadline = now + shared.timing().commit + shared.timing().heartbeat;
-    let deciding = commands.into_iter().map(|command| shared.to_decide.submit(command, now, deadline));
+    let deciding = commands.into_iter().map(|command| shared.to_decide.submit(command, sender, now, deadline));
     let mut decided = join_all(deciding).await;
     // Older members cannot decode `Unreadable`.
     if shared.peers.common_version() < EXTENDS_LEDGER {

@@ -53,13 +53,15 @@ async fn attempt(shared: &Shared, seat: &Seat, command: &Command, since: Instant
     let until = deadline + shared.timing().heartbeat;
     match seat.leader() {
         None => Decided::NotTaken,
-        Some(leader) if leader == shared.node => shared.to_decide.submit(command.clone(), since, until).await,
+        Some(leader) if leader == shared.node => {
+            shared.to_decide.submit(command.clone(), shared.node, since, until).await
+        }
         // A long text bypasses the queue, so that it does not delay other commands.
         Some(_) if command.body.text().is_some_and(|text| text.len() > TEXT_WITHIN_BYTES_MAX) => {
             let decided = timeout_at(until, forwarding::send_to_leader(shared, vec![command.clone()])).await;
             decided.unwrap_or_default().into_iter().next().unwrap_or(Decided::Unknown)
         }
         // The queue's timeout starts now: after a lost reply, one that counted from `since` could be over already.
-        Some(_) => shared.to_forward.submit(command.clone(), Instant::now(), until).await,
+        Some(_) => shared.to_forward.submit(command.clone(), shared.node, Instant::now(), until).await,
     }
 }

@@ -2,13 +2,19 @@
 
 use std::borrow::Cow;
 
-use plimsoll_domain::ledger::{Digest, Event, Origin, Sequence, Text};
+use plimsoll_domain::id::Region;
+use plimsoll_domain::ledger::{Digest, Event, EventBody, Origin, Sequence, Text, packages};
 use serde::{Deserialize, Serialize};
 
 use super::payload::{self, EventError, EventKind};
 use super::{DigestV1, OriginV1, SCHEMA, TextV1};
+use crate::canonical::Value;
 use crate::peer::Blob;
 use crate::record::{RecordError, decode, encode};
+
+/// The optional field of a payload that names the region in which the command was accepted. Readers of all versions ignore fields that they
+/// do not know, so it needs no new type or format.
+const REGION: &str = "region";
 
 /// An event with its payload as bytes: one of a newer version is kept and passed on too.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,14 +33,33 @@ pub struct RecordedEvent {
 
 impl From<&Event> for RecordedEvent {
     fn from(event: &Event) -> Self {
-        let (kind, payload) = payload::write(&event.body);
-        let payload = payload.to_cbor();
-        let payload_digest = Digest::of(&payload);
-        Self { sequence: event.sequence, origin: event.origin.clone(), kind, payload_digest, payload }
+        Self::new(event, None)
     }
 }
 
 impl RecordedEvent {
+    /// Records an event with the region in which its command was accepted. The payload of a finalized package is its manifest, and has no
+    /// region.
+    #[must_use]
+    pub fn new(event: &Event, region: Option<&Region>) -> Self {
+        let (kind, mut payload) = payload::write(&event.body);
+        let is_manifest = matches!(event.body, EventBody::Packages(packages::Event::Finalized { .. }));
+        if let (Value::Map(fields), Some(region), false) = (&mut payload, region, is_manifest) {
+            fields.insert(REGION.to_owned(), Value::Text(region.to_string()));
+        }
+        let payload = payload.to_cbor();
+        let payload_digest = Digest::of(&payload);
+        Self { sequence: event.sequence, origin: event.origin.clone(), kind, payload_digest, payload }
+    }
+
+    /// The region in which its command was accepted, if that was recorded.
+    #[must_use]
+    pub fn region(&self) -> Option<Region> {
+        let Value::Map(mut fields) = Value::from_cbor(&self.payload).ok()? else { return None };
+        let Value::Text(region) = fields.remove(REGION)? else { return None };
+        Region::parse(region).ok()
+    }
+
     /// The long text that it names, if it names one. Most events are not read for that.
     #[must_use]
     pub fn text_apart(&self) -> Option<Digest> {
