@@ -20,6 +20,7 @@ mod golden;
 mod grpc;
 mod history;
 mod layering;
+mod overview;
 mod packages;
 mod partition;
 mod planted;

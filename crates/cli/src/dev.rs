@@ -27,8 +27,9 @@ use node_control::{NodeControl, Orders};
 use repository::Repository;
 use show::{LEDGER_NODES_MIN, Stage};
 
-/// That a node is cut off is part of the show, so what its peers say of it is none of the log.
-const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off";
+/// That a node is cut off is part of the show, and so is a conflict: neither is worth a warning.
+const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off,\
+                   plimsoll_store::projection::commit::committer=error";
 
 /// What `dev` takes.
 #[derive(Debug, Args)]

@@ -3,7 +3,9 @@
 //! The one idea: a node keeps no secret, only digests of them. A presented secret is hashed and the digest compared with
 //! every known one in constant time, so neither the time of an answer nor the node's memory tells anything about them.
 //!
-//! It does not know users or sessions, and it does not slow down guessing: a secret is expected to be a random one.
+//! The console's session cookie is a second secret, derived from that of a token. Only the console accepts it.
+//!
+//! It does not know users, and it does not slow down guessing: a secret is expected to be a random one.
 
 use std::fmt;
 use std::str::FromStr;
@@ -124,7 +126,10 @@ pub struct BearerToken {
     actor: Actor,
     scopes: Scopes,
     digest: [u8; blake3::OUT_LEN],
+    /// The digest of the secret of its console sessions.
+    session_digest: [u8; blake3::OUT_LEN],
     safe: bool,
+    is_for_console_guests: bool,
 }
 
 impl fmt::Debug for BearerToken {
@@ -149,7 +154,15 @@ impl BearerToken {
         }
         let digest = blake3::hash(secret.as_bytes()).into();
         let actor = Actor::parse(tenant.as_str()).map_err(TokenRule::Name)?;
-        Ok(Self { tenant, actor, scopes, digest, safe: secret.len() >= SECRET_BYTES_SAFE })
+        let session_digest = blake3::hash(session_secret(secret).as_bytes()).into();
+        let safe = secret.len() >= SECRET_BYTES_SAFE;
+        Ok(Self { tenant, actor, scopes, digest, session_digest, safe, is_for_console_guests: false })
+    }
+
+    /// Makes the console show what this token may read to visitors who have not signed in. That is for a token that is public anyway.
+    #[must_use]
+    pub fn for_console_guests(self) -> Self {
+        Self { is_for_console_guests: true, ..self }
     }
 
     /// Sets the name of the token's holder. The default is the name of the tenant.
@@ -195,6 +208,11 @@ impl FromStr for BearerToken {
     }
 }
 
+/// The secret of the console sessions of a token. It is the same at all nodes, and the token cannot be recovered from it.
+pub(crate) fn session_secret(token_secret: &str) -> String {
+    blake3::Hash::from(blake3::derive_key("plimsoll console session 1", token_secret.as_bytes())).to_hex().to_string()
+}
+
 /// Whether bytes are a `b64token` of RFC 6750, of a length that is hashed.
 fn is_bearer(secret: &[u8]) -> bool {
     let body = secret.iter().rposition(|byte| *byte != b'=').map_or(0, |last| last + 1);
@@ -226,18 +244,39 @@ pub(crate) struct Access {
     tokens: Box<[BearerToken]>,
     anonymous: Option<TenantId>,
     anonymous_projections: Option<TenantId>,
+    /// The token of requests that have none.
+    guest: Option<BearerToken>,
 }
 
 impl Access {
     /// Knows the tokens; `anonymous` is the tenant that a read without a token sees, where that is allowed.
     pub(crate) fn new(tokens: Vec<BearerToken>, anonymous: Option<TenantId>) -> Self {
         assert!(tokens.len() <= TOKENS_MAX, "{} tokens are known; the configuration allows fewer", tokens.len());
-        Self { tokens: tokens.into(), anonymous, anonymous_projections: None }
+        Self { tokens: tokens.into(), anonymous, anonymous_projections: None, guest: None }
     }
 
     /// The same, where reads of projections without a token see this tenant, if no tenant is open as a whole.
     pub(crate) fn with_open_projections(self, tenant: Option<TenantId>) -> Self {
         Self { anonymous_projections: tenant, ..self }
+    }
+
+    /// The access of the console: it takes the secrets of sessions in place of those of tokens, and allows no write.
+    pub(crate) fn of_sessions(&self) -> Self {
+        let session = |token: &BearerToken| BearerToken {
+            digest: token.session_digest,
+            scopes: Scopes(token.scopes.0 & !Scope::Write.bit()),
+            ..token.clone()
+        };
+        Self {
+            tokens: self.tokens.iter().map(session).collect(),
+            anonymous: self.anonymous.clone(),
+            anonymous_projections: self.anonymous_projections.clone(),
+            guest: self.tokens.iter().find(|token| token.is_for_console_guests).map(session),
+        }
+    }
+
+    pub(crate) const fn admits_guests(&self) -> bool {
+        self.guest.is_some()
     }
 
     /// Authorizes a request for `scope`, on all data of its tenant.
@@ -267,7 +306,9 @@ impl Access {
 
     fn token(&self, headers: &HeaderMap, scope: Scope) -> Result<&BearerToken, ApiError> {
         let Some(authorization) = headers.get(header::AUTHORIZATION) else {
-            return Err(unauthenticated("send a token: Authorization: Bearer <token>", "Bearer realm=\"plimsoll\""));
+            let guest = self.guest.as_ref().filter(|guest| guest.scopes.contains(scope));
+            let detail = "send a token: Authorization: Bearer <token>";
+            return guest.ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
         };
         let Some(secret) = bearer(authorization) else {
             let detail = "the header Authorization must be: Bearer <token>";

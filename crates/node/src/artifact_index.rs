@@ -1,24 +1,29 @@
-//! The index from pull requests to the artifacts that have resolved refs to them.
+//! The index of artifacts: by pull request, by the time of their changes, and by their conflicts.
 //!
-//! It follows this node's change feed from its beginning, so a post does no work for it. It only names candidates, which the caller checks
-//! against the projections. So retirements, conflicts and collisions of hashes need no handling here.
+//! It follows this node's change feed from its beginning, so a post does no work for it. It is in memory, and only names candidates, which
+//! the caller checks against the projections. So retirements and collisions of hashes need no handling here.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::mem;
+mod generations;
+mod tenant_index;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::Transition;
-use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
+use plimsoll_domain::id::TenantId;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Position, Projections};
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
+use thiserror::Error;
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+
+pub(crate) use self::tenant_index::TenantIndex;
+
+/// How long a request for an overview waits for the index. People look at those, so an early message is better than a late answer.
+pub(crate) const LIST_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The feed is read in batches this far apart. A request reads the rest itself.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -29,24 +34,21 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// About half a millisecond of work, after which other tasks run.
 const PAGE_BYTES: usize = 64 << 10;
 
-/// A tenant has two generations of this many entries at most, each of about 20 MiB.
-const GENERATION_ENTRIES: usize = 250_000;
-
-/// The hash of a pull request's name, and an artifact. `None` is the start of a range.
-type Entry = (u64, Option<ArtifactId>);
-
 #[derive(Default)]
 pub(crate) struct ArtifactIndex {
-    tenants: Mutex<BTreeMap<TenantId, Generations>>,
+    tenants: Mutex<BTreeMap<TenantId, TenantIndex>>,
     /// The sequence up to which the feed is indexed. It is written with `tenants` locked.
     up_to: AtomicU64,
 }
 
-/// The newest entries of a tenant.
-#[derive(Default)]
-struct Generations {
-    current: BTreeSet<Entry>,
-    previous: BTreeSet<Entry>,
+/// The index cannot be read now.
+#[derive(Debug, Error)]
+pub(crate) enum IndexError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// An answer could lack artifacts. Retry, or ask another node.
+    #[error("this node is still indexing its artifacts")]
+    Rebuilding,
 }
 
 impl ArtifactIndex {
@@ -56,7 +58,7 @@ impl ArtifactIndex {
         loop {
             let caught_up = self.catch_up(&projections).await;
             if let (Err(error), true) = (&caught_up, was_readable) {
-                tracing::warn!(%error, "cannot index the pull requests of artifacts");
+                tracing::warn!(%error, "cannot index the artifacts");
             }
             was_readable = caught_up.is_ok();
             sleep(if was_readable { INTERVAL } else { RETRY_PAUSE }).await;
@@ -68,8 +70,20 @@ impl ArtifactIndex {
         projections.position().sequence.saturating_sub(self.up_to.load(Ordering::Relaxed))
     }
 
+    /// Reads a tenant's index once it has all facts that were durable at the call. After a start, that can take longer than `wait_max`.
+    pub(crate) async fn read<Answer>(
+        &self,
+        projections: &Projections,
+        tenant: &TenantId,
+        wait_max: Duration,
+        read: impl FnOnce(&TenantIndex) -> Answer,
+    ) -> Result<Answer, IndexError> {
+        timeout(wait_max, self.catch_up(projections)).await.map_err(|_| IndexError::Rebuilding)??;
+        Ok(read(self.tenants.lock().await.entry(tenant.clone()).or_default()))
+    }
+
     /// Indexes all facts that were durable at the call. Cancel-safe.
-    pub(super) async fn catch_up(&self, projections: &Projections) -> Result<(), ReadError> {
+    async fn catch_up(&self, projections: &Projections) -> Result<(), ReadError> {
         let end = projections.position();
         while self.up_to.load(Ordering::Relaxed) < end.sequence {
             self.index_page(projections, end).await?;
@@ -84,57 +98,11 @@ impl ArtifactIndex {
         let page = projections.facts(after, PAGE_BYTES, |_, _| true).await?.expect("the position is of this feed");
         for (_, bytes) in &page.facts {
             let StoredFact { tenant, fact } = decode_fact(bytes)?;
-            let generations = tenants.entry(tenant).or_default();
-            fact.transition()
-                .into_iter()
-                .flat_map(entries)
-                .for_each(|entry| generations.insert(entry, GENERATION_ENTRIES));
+            if let Some(transition) = fact.transition() {
+                tenants.entry(tenant).or_default().insert(fact.first, transition);
+            }
         }
         self.up_to.store(page.up_to, Ordering::Relaxed);
         Ok(())
-    }
-
-    /// The artifacts that may have a ref to a pull request.
-    pub(super) async fn candidates(&self, tenant: &TenantId, name: &PullRequestName) -> BTreeSet<ArtifactId> {
-        self.tenants.lock().await.get(tenant).map(|generations| generations.get(hash(name))).unwrap_or_default()
-    }
-}
-
-impl Generations {
-    fn insert(&mut self, entry: Entry, entries_max: usize) {
-        if self.current.len() == entries_max {
-            self.previous = mem::take(&mut self.current);
-        }
-        self.current.insert(entry);
-    }
-
-    fn get(&self, hash: u64) -> BTreeSet<ArtifactId> {
-        let ranges = [&self.current, &self.previous].map(|entries| entries.range((hash, None)..));
-        let found = ranges.into_iter().flat_map(|range| range.take_while(|(other, _)| *other == hash));
-        found.filter_map(|(_, artifact)| artifact.clone()).collect()
-    }
-}
-
-fn entries(transition: &Transition) -> impl Iterator<Item = Entry> {
-    transition.refs().iter().filter_map(|produced| {
-        let number = produced.resolution.as_ref()?.number;
-        let name = PullRequestName { repository: RepositoryName::new(&produced.key.target_repo), number };
-        Some((hash(&name), Some(transition.artifact.clone())))
-    })
-}
-
-fn hash(name: &PullRequestName) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_newest_entries_stay_and_the_oldest_are_evicted() {
-        let mut generations = Generations::default();
-        (1..=7).for_each(|hash| generations.insert((hash, ArtifactId::parse("spec").ok()), 3));
-        assert_eq!([1, 2, 3, 4, 5, 6, 7, 8].map(|hash| generations.get(hash).len()), [0, 0, 0, 1, 1, 1, 1, 0]);
     }
 }

@@ -3,14 +3,17 @@
 //! - [`routes`]: the handlers of the API; [`probes`]: health checks and metrics. They share [`app`], [`extract`] and [`response`].
 //! - [`middleware`], [`cors`], [`artifact_in_query`], [`unread_body`]: steps around every handler.
 //! - [`body_memory`], [`concurrency_limits`]: limits of the resources that requests hold.
-//! - [`directive_cache`], [`upload_joins`], [`upload_leases`]: state that outlives a request.
+//! - [`directive_cache`], [`comparison_cache`], [`upload_joins`], [`upload_leases`]: state that outlives a request.
 //! - [`server`] accepts and serves connections; [`idle_connections`] closes silent ones.
+//! - [`console`]: the pages for people, made from the answers of the routes.
 //! - [`openapi`] and [`docs`]: the description of the API, and the pages that show it.
 
 pub(crate) mod app;
 mod artifact_in_query;
 pub(crate) mod body_memory;
+mod comparison_cache;
 mod concurrency_limits;
+pub(crate) mod console;
 mod cors;
 mod directive_cache;
 pub(crate) mod docs;
@@ -47,6 +50,11 @@ pub fn check_transition(text: &[u8]) -> Result<String, Problem> {
     extract::submission(text).map(|submission| submission.transition.artifact.into()).map_err(|error| *error.problem)
 }
 
+/// The methods and paths that have metrics of their own: those of the description, and those of the console.
+pub(crate) fn measured(description: &OpenApi) -> Vec<(Method, String)> {
+    described(description).into_iter().chain(console::routes()).collect()
+}
+
 /// The methods and paths of a description, the paths as the router matches them.
 pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
     let paths = description.paths.paths.iter();
@@ -63,8 +71,9 @@ pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
     methods.collect()
 }
 
-/// Adds the documentation, the fallbacks and CORS to the routes.
+/// Adds the documentation, the fallbacks, CORS and the console to the routes.
 pub(crate) fn router(routes: Router<App>, description: &OpenApi, app: App, origins: &CorsOrigins) -> Router {
+    let console = console::router(routes.clone(), &app).method_not_allowed_fallback(middleware::method_not_allowed);
     let router = routes
         .merge(docs::router(description))
         .fallback(middleware::no_such_route)
@@ -73,7 +82,7 @@ pub(crate) fn router(routes: Router<App>, description: &OpenApi, app: App, origi
         Some(cors) => router.layer(cors),
         None => router,
     };
-    router.with_state(app)
+    router.with_state(app).merge(console)
 }
 
 /// The router with the middleware around it.

@@ -14,6 +14,7 @@
 //! which signals it takes, or what its runtime is: that is its owner's.
 
 pub mod access;
+mod artifact_index;
 pub mod config;
 mod deprecated;
 pub mod environment;

@@ -75,10 +75,11 @@ impl Node {
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
         let ((routes, description), tenants) = (http::openapi::described_routes(), tenants(&options));
-        let metrics = Metrics::new(identity.node, http::described(&description), tenants.clone());
+        let metrics = Metrics::new(identity.node, http::measured(&description), tenants.clone());
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
+            wall_clock: Arc::clone(&environment.wall_clock),
             cluster: cluster.clone(),
             ledger,
             blobs: blobs.clone(),

@@ -2,12 +2,11 @@
 //!
 //! - `search` finds what a text names, `change` connects that with its pull request and its commit, and `branches` finds it on the queues.
 //! - `origin`, `landing` and `delivery` add the steps to a `report`: what was asked for and tracked; merged and validated; packaged and running.
-//! - `lookup` is what they all read. Its three indexes are in memory and derived, so they need no format: `artifact_index`,
+//! - `lookup` is what they all read. Its three indexes are in memory and derived, so they need no format: `crate::artifact_index`,
 //!   `package_index` and `line_index`.
 //!
 //! The conventions that join these are in `plimsoll_domain::whereabouts`.
 
-pub(crate) mod artifact_index;
 mod branches;
 mod change;
 mod delivery;

@@ -10,6 +10,7 @@
 //! - `layout` has the keys.
 
 mod applying;
+mod directive_tree;
 mod directives;
 mod disk;
 mod environments;
@@ -17,6 +18,7 @@ mod layout;
 mod merges;
 mod packages;
 mod reading;
+mod recent_events;
 mod renewing;
 mod row_changes;
 mod tenant_state;
@@ -32,6 +34,7 @@ use thiserror::Error;
 use crate::engine::EngineError;
 
 pub use applying::{Outcome, ReadEvent};
+pub use directive_tree::DirectiveFolder;
 pub use directives::{DirectivePage, OpenPullRequestPage, RevisionPage};
 pub use disk::{LedgerDisk, LedgerWork};
 pub use packages::{FilePage, PackagePage};

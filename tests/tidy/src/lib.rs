@@ -6,7 +6,7 @@
 
 pub mod manifests;
 mod node;
-pub mod npm_client;
+pub mod npm;
 pub mod schema_fuzz;
 pub mod tools;
 

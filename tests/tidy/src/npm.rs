@@ -1,4 +1,4 @@
-//! The client for browsers and Node.js: its lints, its types, what users install, and its tests against real nodes.
+//! The checks that need Node.js and a browser: of the client for browsers, and of the console. Both run against real nodes.
 
 use std::fs;
 use std::io;
@@ -7,38 +7,46 @@ use std::process::Command;
 
 use crate::{Trouble, root, run, tools};
 
-const PACKAGE: &str = "crates/client/npm";
-
-/// What the package is made of beside its own folder: the types of its calls come from the API.
-const OTHERS: [&str; 2] = ["docs/openapi.json", "LICENSE"];
-
 /// What developers have made there.
 const MADE: [&str; 3] = ["node_modules", "dist", "generated"];
 
-/// Checks a copy below the target folder, so that nothing is written beside the source.
+/// Checks the client for browsers and Node.js: its lints, its types, what users install, and its tests.
 ///
 /// # Errors
 /// [`Trouble::NotRun`] without npm, its registry or a browser; [`Trouble::Failed`], with what was found above it.
-pub fn check(program: &Path) -> Result<(), Trouble> {
+pub fn check_client(program: &Path) -> Result<(), Trouble> {
+    // The types of its calls come from the API.
+    check("crates/client/npm", &["docs/openapi.json", "LICENSE"], &["lint", "build", "lint:package", "test"], program)
+}
+
+/// Lints the console's script and stylesheet, and runs its tests in Chromium.
+///
+/// # Errors
+/// Like [`check_client`].
+pub fn check_console(program: &Path) -> Result<(), Trouble> {
+    check("tests/console", &["crates/node/src/http/console/assets"], &["lint", "test"], program)
+}
+
+/// Runs scripts in a copy of a package and of the `others` that it reads, so that nothing is written beside the source.
+fn check(package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
     tools::programs(&[("npm", "npm"), ("chromium", "chromium")])?;
-    let copy = tools::folder().with_file_name("npm-client");
-    let package = copy.join(PACKAGE);
-    let copied = replace(&root().join(PACKAGE), &package).and_then(|()| {
-        fs::create_dir_all(copy.join("docs"))?;
-        OTHERS.iter().try_for_each(|file| fs::copy(root().join(file), copy.join(file)).map(drop))
-    });
-    copied.map_err(|error| Trouble::Failed(format!("the package cannot be copied: {error}")))?;
+    let copy = tools::folder().with_file_name("npm");
+    for path in others.iter().chain([&package]) {
+        let (from, to) = (root().join(path), copy.join(path));
+        let copied = fs::create_dir_all(to.parent().unwrap_or(&copy))
+            .and_then(|()| if from.is_dir() { replace(&from, &to) } else { fs::copy(&from, &to).map(drop) });
+        copied.map_err(|error| Trouble::Failed(format!("{path} cannot be copied: {error}")))?;
+    }
     let npm = |arguments: &[&str]| {
-        let mut npm = Command::new("npm");
-        npm.arg("--prefix").arg(&package).args(arguments).env("PLIMSOLL_TEST_BINARY", program);
-        run(&mut npm)
+        run(Command::new("npm")
+            .arg("--prefix")
+            .arg(copy.join(package))
+            .args(arguments)
+            .env("PLIMSOLL_TEST_BINARY", program))
     };
     npm(&["ci", "--no-audit", "--no-fund", "--loglevel=error"])
         .map_err(|_| Trouble::NotRun("the packages that its tests need cannot be installed".into()))?;
-    npm(&["run", "lint"])?;
-    npm(&["run", "build"])?;
-    npm(&["run", "lint:package"])?;
-    npm(&["test"])
+    scripts.iter().try_for_each(|script| npm(&["run", script]))
 }
 
 /// Puts the files of a folder in the place of those of another one, apart from what was made there.

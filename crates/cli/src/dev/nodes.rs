@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use plimsoll_client::Client;
 use plimsoll_node::EngineKind;
+use plimsoll_node::access::BearerToken;
 use plimsoll_node::config::{Config, Sources};
 use plimsoll_node::environment::Environment;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
@@ -103,7 +104,9 @@ pub(super) async fn start(
 pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure> {
     let config = Config::load(settings).map_err(|error| Failure::Config { detail: error.to_string() })?;
     own_files::keep(&config.data_dir);
-    let options = NodeOptions { has_test_controls: true, ..config.node_options() };
+    let options = config.node_options();
+    let tokens = options.tokens.into_iter().map(BearerToken::for_console_guests).collect();
+    let options = NodeOptions { has_test_controls: true, tokens, ..options };
     let started = async {
         Node::start_with(options, Environment::real(&config).await?, ValidationSetup::real(&config).await?).await
     };

@@ -3,6 +3,7 @@
 mod apart;
 mod ledger;
 mod package;
+mod samples;
 mod together;
 mod validation;
 mod whereabouts;
@@ -70,6 +71,9 @@ impl<'a> Stage<'a> {
         if self.sites.len() >= LEDGER_NODES_MIN {
             self.show_ledger().await?;
             self.show_package().await?;
+            samples::write_directives(&self.first().client)
+                .await
+                .map_err(Failure::request("write the sample directives"))?;
             self.show_validation().await?;
             self.show_whereabouts().await?;
         }
@@ -235,13 +239,15 @@ impl<'a> Stage<'a> {
         tries.push(format!("{curl} -N {url}/projections/changes"));
         let status = format!("{program} --url {other} --token {SECRET} status --watch");
         let urls: Vec<&str> = self.sites.iter().map(|site| site.url.as_str()).collect();
-        let value = json!({"url": url, "urls": urls, "token": SECRET, "docs": format!("{url}/docs"), "try": tries});
+        let (docs, console) = (format!("{url}/docs"), format!("{url}/console"));
+        let value = json!({"url": url, "urls": urls, "token": SECRET, "docs": docs, "console": console, "try": tries});
         let nodes = match urls.len() {
             1 => "The node runs",
             _ => "The nodes run",
         };
         let text = format!(
-            "{nodes} until Ctrl-C.\n\n  url    {}\n  token  {SECRET}\n  docs   {url}/docs\n\nTry:\n\n  {status}\n\n  {}\n",
+            "{nodes} until Ctrl-C.\n\n  url    {}\n  token  {SECRET}\n  docs   {docs}\n\nTry:\n\n  {status}\n\n  {}\n\n\
+             See it all in a browser, without signing in: {console}\n",
             urls.join("\n         "),
             tries.join("\n\n  ")
         );

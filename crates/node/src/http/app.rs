@@ -10,12 +10,13 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::ledger::Actor;
-use plimsoll_store::options::FreeBytes;
+use plimsoll_store::options::{FreeBytes, WallClock};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 
 use super::body_memory::BodyMemory;
+use super::comparison_cache::ComparisonCache;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::directive_cache::DirectiveCache;
 use super::error::ApiError;
@@ -32,11 +33,16 @@ use crate::whereabouts::lookup::Indexes;
 
 /// A handle to the parts of a node. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct App(Arc<Inner>);
+pub(crate) struct App {
+    inner: Arc<Inner>,
+    /// In the handle with which the console reads the API: the access of its sessions.
+    sessions: Option<Arc<Access>>,
+}
 
 pub(crate) struct Inner {
     pub(crate) projections: Projections,
     pub(crate) region: Region,
+    pub(crate) wall_clock: WallClock,
     /// Its cluster; `None` for a node alone.
     pub(crate) cluster: Option<Cluster>,
     /// Its part in the ledger; `None` where the copy cannot be opened.
@@ -75,6 +81,7 @@ pub(crate) struct RequestState {
     pub(super) limits: ConcurrencyLimits,
     pub(super) body_memory: BodyMemory,
     pub(super) directive_cache: DirectiveCache,
+    pub(super) comparison_cache: ComparisonCache,
     pub(super) upload_leases: UploadLeases,
     pub(super) upload_joins: UploadJoins,
     pub(super) file_quota: Arc<FileQuota>,
@@ -84,13 +91,18 @@ impl std::ops::Deref for App {
     type Target = Inner;
 
     fn deref(&self) -> &Inner {
-        &self.0
+        &self.inner
     }
 }
 
 impl App {
     pub(crate) fn new(inner: Inner) -> Self {
-        Self(Arc::new(inner))
+        Self { inner: Arc::new(inner), sessions: None }
+    }
+
+    /// The handle with which the console reads the API. Its reads pass the rate limit, which the console applies once for each page.
+    pub(super) fn for_console(&self, sessions: Arc<Access>) -> Self {
+        Self { inner: Arc::clone(&self.inner), sessions: Some(sessions) }
     }
 
     /// Whether balancers are being told that the node stops.
@@ -100,14 +112,19 @@ impl App {
 
     /// Authorizes a request for `scope` on all data of its tenant, and applies the rate limit.
     pub(crate) fn authorize(&self, headers: &HeaderMap, scope: Scope) -> Result<Caller, ApiError> {
-        let caller = self.access.authorize(headers, scope)?;
-        self.rate_limits.check(&caller)?;
-        Ok(caller)
+        self.admit(|access| access.authorize(headers, scope))
     }
 
     /// The same for a request that reads projections, which may be open where nothing else is.
     pub(crate) fn authorize_projections(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
-        let caller = self.access.authorize_projections(headers)?;
+        self.admit(|access| access.authorize_projections(headers))
+    }
+
+    fn admit(&self, authorize: impl FnOnce(&Access) -> Result<Caller, ApiError>) -> Result<Caller, ApiError> {
+        if let Some(sessions) = &self.sessions {
+            return authorize(sessions);
+        }
+        let caller = authorize(&self.access)?;
         self.rate_limits.check(&caller)?;
         Ok(caller)
     }
@@ -145,7 +162,7 @@ mod fixture {
     impl App {
         /// What the handlers would share, to change some of it.
         pub(crate) fn into_inner(self) -> Inner {
-            Arc::into_inner(self.0).unwrap()
+            Arc::into_inner(self.inner).unwrap()
         }
 
         /// Over an empty store in memory, with the token `secret` of tenant `default`. Writes are answered once the
@@ -163,6 +180,7 @@ mod fixture {
             let app = Self::new(Inner {
                 projections,
                 region: Region::parse("default").unwrap(),
+                wall_clock: Arc::clone(&options.wall_clock),
                 cluster: None,
                 ledger: None,
                 blobs: None,

@@ -9,6 +9,8 @@ use plimsoll_store::engine::EngineError;
 use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
 use plimsoll_wire::problem::{self, Kind, Problem};
 
+use crate::artifact_index::IndexError;
+
 /// A problem to answer with, and the headers that belong to it.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiError {
@@ -145,6 +147,15 @@ impl From<ReadError> for ApiError {
                 Self::new(Kind::StorageFailed, "this node cannot read the data of this request; see its log")
                     .retry_after(OPERATOR_RETRY)
             }
+        }
+    }
+}
+
+impl From<IndexError> for ApiError {
+    fn from(error: IndexError) -> Self {
+        match error {
+            IndexError::Read(error) => error.into(),
+            IndexError::Rebuilding => Self::new(Kind::NotReady, error.to_string()).retry_after(Duration::from_secs(1)),
         }
     }
 }

@@ -46,6 +46,7 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
     ),
     tags(
         (name = "where", description = "Where is my change? How far it has come, and what it waits for."),
+        (name = "overview", description = "What has happened lately, and how current this node's data is."),
         (name = "transitions", description = "Post the statuses of artifacts."),
         (name = "projections", description = "Read the statuses of artifacts, and retire artifacts."),
         (name = "directives", description = "Texts that say what work is for, with a revision for each pull request. They are stored in \

@@ -4,19 +4,23 @@
 //! learns nothing of what there is.
 
 mod accepted_write;
+mod activity;
 mod batch;
 mod changes;
 mod cluster;
+mod conflicts;
 mod cursor;
 mod cursors;
 mod explanation;
 mod history;
 mod ledger;
 mod listing;
+mod nodes;
 mod page;
 mod problems;
 mod projection;
 mod retirement;
+mod search_text;
 mod submitting;
 #[cfg(test)]
 mod tests;
@@ -39,13 +43,17 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(transition::post_transition))
         .routes(routes!(batch::post_batch))
         .routes(routes!(listing::list_projections))
+        .routes(routes!(listing::list_statuses))
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))
         .routes(routes!(cursor::get_cursor))
         .routes(routes!(history::get_history))
-        .routes(routes!(explanation::get_conflicts))
+        .routes(routes!(conflicts::get_conflicts))
+        .routes(routes!(conflicts::list_conflicts))
         .routes(routes!(explanation::get_explanation))
+        .routes(routes!(activity::list_activity))
+        .routes(routes!(nodes::list_nodes))
         .routes(routes!(cluster::get_cluster))
         .routes(routes!(cluster::post_leave))
         .routes(routes!(cluster::delete_member))

@@ -130,7 +130,7 @@ pub(crate) fn start_validation(
     queues
 }
 
-/// Starts the one index of `GET /where` that is kept up to date in the background.
+/// Starts the index of artifacts, the only one that is kept up to date in the background.
 pub(crate) fn start_indexes(background: &mut Background, projections: &Projections) -> Indexes {
     let indexes = Indexes::default();
     background.spawn(Arc::clone(&indexes.artifacts).follow(projections.clone()));

@@ -20,6 +20,9 @@ use crate::packages::manifest_of;
 
 pub(crate) const MEDIA_TYPE: &str = "text/plain; charset=utf-8";
 
+/// The producer of the packages that keep logs.
+pub(crate) const PRODUCER: &str = "plimsoll-validation";
+
 const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 /// How long a verdict waits for its log.
@@ -92,7 +95,7 @@ async fn push(queue: &QueueHandle, blobs: &BlobStore, attempt: AttemptId, log: &
 fn description(queue: &QueueHandle, attempt: AttemptId) -> Content {
     let draft = CreateDraft {
         name: Some("build-log".to_owned()),
-        producer: Some("plimsoll-validation".to_owned()),
+        producer: Some(PRODUCER.to_owned()),
         subject: Some(attempt.mark.to_string()),
         retention_class: Some("build-log".to_owned()),
         metadata: Some([("request_id".to_owned(), attempt.request.id(&queue.settings.name))].into()),

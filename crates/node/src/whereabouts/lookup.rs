@@ -12,11 +12,10 @@ use plimsoll_store::error::ReadError;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::{Projections, Whole};
 use thiserror::Error;
-use tokio::time::timeout;
 
-use super::artifact_index::ArtifactIndex;
 use super::line_index::LineIndex;
 use super::package_index::PackageIndex;
+use crate::artifact_index::{ArtifactIndex, IndexError};
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::queues::Queues;
 
@@ -30,7 +29,7 @@ const ARTIFACTS_MAX: usize = 100;
 #[derive(Default)]
 pub(crate) struct Indexes {
     pub(crate) artifacts: Arc<ArtifactIndex>,
-    pub(super) packages: PackageIndex,
+    pub(crate) packages: PackageIndex,
     pub(super) lines: LineIndex,
 }
 
@@ -41,9 +40,8 @@ pub(crate) enum LookupError {
     Ledger(#[from] LedgerError),
     #[error(transparent)]
     Projections(#[from] ReadError),
-    /// An answer could lack artifacts. Retry, or ask another node.
-    #[error("this node is still indexing the pull requests of its artifacts")]
-    Indexing,
+    #[error(transparent)]
+    Index(#[from] IndexError),
 }
 
 pub(crate) struct Lookup<'a> {
@@ -85,8 +83,10 @@ impl Lookup<'_> {
     /// The artifacts that have a resolved ref to a pull request, by id.
     pub(super) async fn artifacts_of(&self, wanted: &PullRequestId) -> Result<Vec<(ArtifactId, Whole)>, LookupError> {
         let Some(name) = &wanted.name else { return Ok(Vec::new()) };
-        let index = &self.indexes.artifacts;
-        timeout(INDEX_WAIT_MAX, index.catch_up(self.projections)).await.map_err(|_| LookupError::Indexing)??;
+        let candidates = self
+            .indexes
+            .artifacts
+            .read(self.projections, self.tenant, INDEX_WAIT_MAX, |index| index.artifacts_of(name));
         let is_at_its_forge = |id: &PullRequestId| {
             id.url.as_ref().zip(wanted.url.as_ref()).is_none_or(|(one, other)| one.forge() == other.forge())
         };
@@ -95,7 +95,7 @@ impl Lookup<'_> {
                 && pull_request_of(one).is_some_and(|id| id.name == wanted.name && is_at_its_forge(&id))
         };
         let mut artifacts = Vec::new();
-        for id in index.candidates(self.tenant, name).await {
+        for id in candidates.await? {
             let artifact = self.projections.projection(self.tenant, &id).await?;
             artifacts
                 .extend(artifact.filter(|artifact| artifact.refs.iter().any(is_it)).map(|artifact| (id, artifact)));

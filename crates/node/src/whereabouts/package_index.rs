@@ -1,18 +1,19 @@
-//! The finalised packages of a tenant whose subjects end in a commit.
+//! The finalised packages of a tenant whose subjects end in a commit, and the producers of all finalised packages.
 //!
 //! The first request reads them from the ledger's state. Later ones read only the events since.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName};
+use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 
 /// After more events than this, reading the packages again is cheaper.
@@ -22,13 +23,18 @@ const EVENTS_MAX: u64 = 100_000;
 const EVENT_PAGE: (usize, usize) = (1_000, 1 << 20);
 const PACKAGE_PAGE: usize = 100;
 
+/// The most producers that are remembered.
+const PRODUCERS_MAX: usize = 1_000;
+
 #[derive(Default)]
-pub(super) struct PackageIndex(std::sync::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
+pub(crate) struct PackageIndex(std::sync::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
 
 /// The index of one tenant.
 #[derive(Default)]
 pub(super) struct Builds {
     by_id: BTreeMap<PackageId, Build>,
+    /// Their packages may all have expired since.
+    producers: BTreeSet<Producer>,
     /// The ledger and the event that this is up to date with. Recovery starts a ledger with other events.
     as_of: Option<(Option<LedgerId>, Sequence)>,
 }
@@ -42,6 +48,19 @@ pub(super) struct Build {
 }
 
 impl PackageIndex {
+    /// The producers that have a finalised package.
+    pub(crate) async fn producers(&self, ledger: &Consensus, tenant: &TenantId) -> Result<Vec<Producer>, LedgerError> {
+        let candidates = self.read(ledger, tenant).await?.producers.clone();
+        let mut producers = Vec::new();
+        for producer in candidates {
+            consume_budget().await;
+            if !ledger.ledger().packages(tenant, &[Facet::producer(&producer)], None, 1)?.packages.is_empty() {
+                producers.push(producer);
+            }
+        }
+        Ok(producers)
+    }
+
     /// The packages of a tenant as this node has them now.
     pub(super) async fn read(
         &self,
@@ -75,7 +94,7 @@ impl Builds {
         let (mut builds, mut before) = (Self::default(), None);
         loop {
             let page = ledger.packages(tenant, &[Facet::status(true)], before, PACKAGE_PAGE)?;
-            builds.by_id.extend(page.packages.into_iter().filter_map(build));
+            page.packages.into_iter().for_each(|package| builds.insert(package));
             before = page.next;
             if before.is_none() {
                 return Ok(builds);
@@ -98,7 +117,7 @@ impl Builds {
             for id in page.events.iter().filter_map(|event| event.kind.subject_id.parse::<PackageId>().ok()) {
                 let package = ledger.package(tenant, id)?;
                 self.by_id.remove(&id);
-                self.by_id.extend(package.and_then(build));
+                package.into_iter().for_each(|package| self.insert(package));
             }
             // Without progress the replica is being replaced.
             seen = if page.up_to > seen { page.up_to } else { last };
@@ -106,10 +125,14 @@ impl Builds {
         }
         Ok(())
     }
-}
 
-fn build(package: Package) -> Option<(PackageId, Build)> {
-    let Package { id, name, subject, created_by, finalized, .. } = package;
-    let commit = finalized.and_then(|_| CommitRef::at_end_of(subject.as_str()))?;
-    Some((id, Build { id, name, commit, created_by }))
+    fn insert(&mut self, package: Package) {
+        let Package { id, name, producer, subject, created_by, finalized: Some(_), .. } = package else { return };
+        if self.producers.len() < PRODUCERS_MAX {
+            self.producers.insert(producer);
+        }
+        if let Some(commit) = CommitRef::at_end_of(subject.as_str()) {
+            self.by_id.insert(id, Build { id, name, commit, created_by });
+        }
+    }
 }

@@ -133,6 +133,27 @@ impl Ledger {
         Ok(page)
     }
 
+    /// The latest revision before one whose pull request was merged, among the `looked_at_max` before it.
+    pub fn merged_before(
+        &self,
+        tenant: &TenantId,
+        id: &DirectiveId,
+        before: RevisionNumber,
+        looked_at_max: usize,
+    ) -> Result<Option<Revision>, LedgerError> {
+        let before = layout::row(tenant, &Key::Revision(id.clone(), before));
+        let range = KeyRange::prefix_before(&layout::revisions(tenant, id), before);
+        let pick = |row| if let Row::Revision(revision) = row { Some(revision) } else { None };
+        for revision in self.scan_rows(tenant, (range, Direction::Backward), pick).take(looked_at_max) {
+            let revision = revision?;
+            let pull_request = self.pull_request(tenant, &revision.pull_request)?;
+            if pull_request.is_some_and(|pull_request| pull_request.state == PullRequestState::Merged) {
+                return Ok(Some(revision));
+            }
+        }
+        Ok(None)
+    }
+
     /// The open ones of directives among the next `looked_at_max` pull requests whose addresses begin with `start`.
     pub fn open_pull_requests(
         &self,

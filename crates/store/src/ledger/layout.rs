@@ -111,6 +111,11 @@ pub(super) fn text_part(tenant: &TenantId, text: &Digest, offset: u64) -> Vec<u8
     key(tenant, &[text.bytes(), &offset.to_be_bytes()])
 }
 
+/// The prefix of a tenant's directives whose ids have this start.
+pub(super) fn directives(tenant: &TenantId, start: &str) -> Vec<u8> {
+    key(tenant, &[&[DIRECTIVE], start.as_bytes()])
+}
+
 /// The prefix of a tenant's written directives, in the order of their events.
 pub(super) fn written(tenant: &TenantId) -> Vec<u8> {
     key(tenant, &[&[WRITTEN_BY]])

@@ -384,3 +384,23 @@ fn events_are_taken_over_beside_the_log() {
     assert_eq!(to.applied(), from.applied());
     check(to.ledger());
 }
+
+#[test]
+fn an_event_is_found_by_its_time_and_its_subject() {
+    let (acme, mut writer) = (tenant("acme"), LedgerWriter::open(Arc::new(Memory::new())).unwrap());
+    let commands: Vec<Command> = (0..9).map(|id| put(&acme, id, "a", None)).collect();
+    let mut events = decided(writer.ledger(), &commands);
+    let time_of = |id: u64| UnixNanos::new(10 + id / 3 * 10);
+    (0..).zip(&mut events).for_each(|(id, (_, event))| event.origin.created_at = time_of(id));
+    let entries = [entry(1, &Entry::Events(events))];
+    writer.append(&entries).unwrap();
+    writer.apply(&entries).unwrap();
+    for (id, time) in (0..9).flat_map(|id| (0..45).map(move |time| (id, UnixNanos::new(time)))) {
+        let found = writer.ledger().event_at(&acme, time, spec(id).as_str()).unwrap();
+        assert_eq!(
+            found.map(|event| event.sequence.number()),
+            (time == time_of(id)).then_some(id + 1),
+            "{id} at {time}"
+        );
+    }
+}

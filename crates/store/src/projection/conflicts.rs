@@ -6,6 +6,7 @@
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::Fact;
+use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1;
 
 use crate::engine::{Direction, KeyRange, Table};
@@ -32,5 +33,26 @@ impl Projections {
             self.synced().await?;
         }
         Ok(facts)
+    }
+
+    /// The artifacts of a tenant that have such losing contents, each with the stamp of one. It reads `looked_at_max` rows of all tenants.
+    pub fn artifacts_with_reuses(
+        &self,
+        tenant: &TenantId,
+        looked_at_max: usize,
+    ) -> Result<Vec<(Timestamp, ArtifactId)>, ReadError> {
+        let mut artifacts = Vec::new();
+        for row in self
+            .engine
+            .scan(Table::Meta, KeyRange::prefix(layout::REUSE_PREFIX), Direction::Forward)
+            .take(looked_at_max)
+        {
+            let (_, value) = row?;
+            if v1::decode_fact_tenant(&value)? == *tenant {
+                let fact = v1::decode_fact(&value)?.fact;
+                artifacts.push((fact.first, fact.artifact().clone()));
+            }
+        }
+        Ok(artifacts)
     }
 }

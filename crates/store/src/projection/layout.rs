@@ -87,9 +87,12 @@ pub(crate) fn watermark(peer: NodeId) -> Vec<u8> {
     format!("peer/{peer}").into_bytes()
 }
 
-/// Meta: the prefix of contents that lost to another under the same id, for an artifact.
+/// Meta: the prefix of all contents that lost to another under the same id.
+pub(crate) const REUSE_PREFIX: &[u8] = b"reuse/";
+
+/// The same for an artifact.
 pub(crate) fn reuses(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
-    [b"reuse/", of_artifact(tenant, artifact).as_slice()].concat()
+    [REUSE_PREFIX, of_artifact(tenant, artifact).as_slice()].concat()
 }
 
 /// Meta: a note.

@@ -191,6 +191,18 @@ impl Projections {
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Summary, ArtifactId>, ReadError> {
+        self.search(tenant, |_| true, status, after, limit).await
+    }
+
+    /// The same, of the artifacts whose ids match.
+    pub async fn search(
+        &self,
+        tenant: &TenantId,
+        matches: impl Fn(&str) -> bool,
+        status: Option<&Status>,
+        after: Option<&ArtifactId>,
+        limit: usize,
+    ) -> Result<Page<Summary, ArtifactId>, ReadError> {
         let after = after.map(|after| layout::head(tenant, after));
         let range = KeyRange::prefix_after(&layout::heads(tenant), after);
         let mut page = Page { items: Vec::new(), next: None };
@@ -205,10 +217,13 @@ impl Projections {
                 tokio::task::yield_now().await;
             }
             let (key, value) = row?;
-            let head = v2::decode_head(&value)?;
             let name = layout::head_artifact(tenant, &key).unwrap_or_default();
             let artifact = ArtifactId::parse(name).map_err(plimsoll_wire::record::RecordError::Text)?;
             last = Some(artifact.clone());
+            if !matches(name) {
+                continue;
+            }
+            let head = v2::decode_head(&value)?;
             // Also of what is left out: an item that is hidden by a change not yet durable must not be missing.
             newest = newest.max(head.sequence);
             let fits = |winner: &Winner| status.is_none_or(|status| *status == winner.status);

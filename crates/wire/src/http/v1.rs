@@ -6,6 +6,7 @@
 mod directives;
 mod environments;
 mod ledger;
+mod overview;
 mod packages;
 mod produced_ref;
 mod validation;
@@ -24,6 +25,10 @@ pub use directives::{
 };
 pub use environments::{Deployment, DeploymentPage, Environment, EnvironmentPage, PutEnvironment};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
+pub use overview::{
+    Activity, ActivityList, ArtifactConflicts, ConflictList, DirectiveFolder, DirectiveLeaf, EventOrigin, NameList,
+    NodeList, NodeSummary, PackageProvenance,
+};
 pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::thread;
 
-use plimsoll_tidy::{Trouble, cargo, root, run, step, tools};
+use plimsoll_tidy::{Trouble, cargo, npm, root, run, step, tools};
 
 /// Where tests that cannot run here say so, a line each.
 const NOT_RUN_FILE: &str = "tests-not-run.txt";
@@ -48,7 +48,7 @@ struct TestCounts {
 
 type Step = (&'static str, fn() -> Result<(), Trouble>);
 
-const STEPS: [Step; 11] = [
+const STEPS: [Step; 12] = [
     ("format", || run(cargo().args(["fmt", "--all", "--check"]))),
     ("lints", lints),
     ("documentation", documentation),
@@ -58,7 +58,8 @@ const STEPS: [Step; 11] = [
     ("programs and tests build", build),
     ("schema-driven fuzz of the API", schema_fuzz),
     ("manifests by other encoders", manifests),
-    ("the client for browsers", npm_client),
+    ("the client for browsers", || npm::check_client(&built("plimsoll")?)),
+    ("the console in a browser", || npm::check_console(&built("plimsoll")?)),
     ("simulation", simulation),
 ];
 
@@ -148,10 +149,6 @@ fn schema_fuzz() -> Result<(), Trouble> {
 
 fn manifests() -> Result<(), Trouble> {
     plimsoll_tidy::manifests::compare(&tools::encoders()?, &built("plimsoll")?)
-}
-
-fn npm_client() -> Result<(), Trouble> {
-    plimsoll_tidy::npm_client::check(&built("plimsoll")?)
 }
 
 /// Runs fixed seeds, and fresh ones.

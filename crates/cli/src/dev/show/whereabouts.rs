@@ -11,7 +11,7 @@ use tokio::time::{Duration, Instant, sleep};
 use super::super::nodes::Site;
 use super::super::repository::{QUEUE, Repository};
 use super::validation::validate_head;
-use super::{ARTIFACT, PATIENCE, Stage, together};
+use super::{ARTIFACT, PATIENCE, Stage, samples, together};
 use crate::commands::package::{PushArguments, push_folder};
 use crate::commands::validation::short;
 use crate::commands::whereabouts::text;
@@ -42,7 +42,13 @@ impl Stage<'_> {
 
         self.last().client.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
         together::parted(&self.sites).await?;
-        let commit = deliver(self.first(), &self.sites[1], &repository).await.context("cannot deliver the fix")?;
+        for (site, number) in [(self.first(), 51), (self.last(), 52)] {
+            samples::open_pull_request(&site.client, number)
+                .await
+                .map_err(Failure::request("post a sample conflict"))?;
+        }
+        let commit =
+            deliver(self.first(), &self.sites[1], &repository, number).await.context("cannot deliver the fix")?;
         self.say(&json!({"shows": "where", "delivered": commit}), || {
             format!(
                 "  Then {last} is cut off. The fix is merged as {}, validated and packaged in {second}, and deployed in {first}.\n",
@@ -98,10 +104,10 @@ async fn open(asking: &Site, opening: &Site, number: u64) -> anyhow::Result<()> 
     for environment in ["eu-production", "us-production"] {
         asking.client.put_environment(environment, &put, None).await?;
     }
-    let url = format!("https://github.com/acme/web/pull/{number}");
+    let url = url_of(number);
     let directive = PutDirective {
         title: Some(CHANGE.to_owned()),
-        goal: "A login code has six digits.".to_owned(),
+        goal: "A login code has **six digits**. With four, one guess in 10,000 is right.\n\n[Passkeys](auth/passkeys) will replace most codes later.\n".to_owned(),
         pr_url: Some(url.clone()),
         ..PutDirective::default()
     };
@@ -127,8 +133,9 @@ async fn open(asking: &Site, opening: &Site, number: u64) -> anyhow::Result<()> 
 }
 
 /// Merges, validates and packages the fix, and deploys it to one of the two environments. Returns its commit.
-async fn deliver(deploying: &Site, building: &Site, repository: &Repository) -> anyhow::Result<String> {
+async fn deliver(deploying: &Site, building: &Site, repository: &Repository, number: u64) -> anyhow::Result<String> {
     repository.merge(CHANGE, 6).await?;
+    building.client.report_pull_request(&url_of(number), "merged").await?;
     let request = validate_head(building, repository).await?;
     ensure!(request.state == "succeeded", "{} is {}", request.id, request.state);
     let folder = tempfile::tempdir()?;
@@ -141,4 +148,8 @@ async fn deliver(deploying: &Site, building: &Site, repository: &Repository) -> 
     let put = PutEnvironment { manifest_digest, ..PutEnvironment::default() };
     deploying.client.put_environment("eu-production", &put, None).await?;
     Ok(request.commit)
+}
+
+fn url_of(number: u64) -> String {
+    format!("https://github.com/acme/web/pull/{number}")
 }

@@ -85,7 +85,7 @@ const fn state_name(state: NodeState) -> &'static str {
     }
 }
 
-fn member(status: MemberStatus) -> ClusterMember {
+pub(super) fn member(status: MemberStatus) -> ClusterMember {
     let state = match status.liveness {
         _ if status.is_gone => "gone",
         Liveness::Alive => "alive",

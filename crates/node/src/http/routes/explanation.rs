@@ -1,47 +1,19 @@
-//! `GET /projections/{artifact_id}/conflicts` and `…/explanation`: why an artifact is what it is.
+//! `GET /projections/{artifact_id}/explanation`: why an artifact is what it is.
 
 use axum::extract::{Request, State};
 use axum::response::Response;
 use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Body, DecidedRef, Decider, Explanation, Fact, Token, Why, explain};
+use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
 use plimsoll_store::projection::PAGE_ROWS_MAX;
-use plimsoll_wire::http::v1::{
-    Conflict, Conflicts, ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, Said,
-};
+use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, Said};
 
 use super::problems::OfArtifact;
 use crate::access::Caller;
-use crate::export::posted;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, artifact_in_path};
 use crate::http::response::cacheable_json;
-
-/// List the conflicts of an artifact
-///
-/// Writes that two nodes accepted independently, and of which only one can count.
-#[utoipa::path(
-    get,
-    path = "/projections/{artifact_id}/conflicts",
-    tag = "projections",
-    params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
-    ),
-    responses((status = 200, description = "The conflicts.", body = Conflicts), OfArtifact),
-)]
-pub(super) async fn get_conflicts(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (Caller { tenant, .. }, artifact) = read(&app, request)?;
-    let reused = app.projections.reused(&tenant, &artifact).await?;
-    let refs = match explanation(&app, &tenant, &artifact).await? {
-        None if reused.is_empty() => return Err(ApiError::not_projected()),
-        None => Vec::new(),
-        Some((_, explanation)) => explanation.refs,
-    };
-    let items = refs.iter().flat_map(disputes).chain(reused.iter().filter_map(lost)).collect();
-    Ok(cacheable_json(&Conflicts { items }))
-}
 
 /// Explain the status and refs of an artifact
 ///
@@ -79,7 +51,7 @@ pub(super) async fn get_explanation(State(app): State<App>, request: Request) ->
     }))
 }
 
-fn read(app: &App, request: Request) -> Result<(Caller, ArtifactId), ApiError> {
+pub(super) fn read(app: &App, request: Request) -> Result<(Caller, ArtifactId), ApiError> {
     let (head, _) = request.into_parts();
     let caller = app.authorize_projections(&head.headers)?;
     let artifact = artifact_in_path(&head.uri)?;
@@ -89,7 +61,7 @@ fn read(app: &App, request: Request) -> Result<(Caller, ArtifactId), ApiError> {
 
 /// The token of an artifact, and why it is what it is; `None` where it is not projected here. The two are of one moment
 /// unless a write came between, and then the explanation is the newer one.
-async fn explanation(
+pub(super) async fn explanation(
     app: &App,
     tenant: &TenantId,
     artifact: &ArtifactId,
@@ -99,7 +71,7 @@ async fn explanation(
     Ok(Some((cursor.token, explain(&facts))))
 }
 
-fn said(by: &Decider) -> Said {
+pub(super) fn said(by: &Decider) -> Said {
     Said { transition_id: by.transition.to_string(), stamp: by.stamp.to_string() }
 }
 
@@ -112,25 +84,8 @@ fn explained_ref(decided: &DecidedRef) -> ExplainedRef {
     ExplainedRef { stands: stands(decided), by: said(&decided.by), why: why.to_owned() }
 }
 
-fn stands(decided: &DecidedRef) -> ProducedRef {
+pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {
     ProducedRef::from_parts(&decided.key, decided.resolution.as_ref())
-}
-
-fn disputes(decided: &DecidedRef) -> Vec<Conflict> {
-    let conflict = |(by, resolution): &(Decider, plimsoll_domain::projection::Resolution)| Conflict::ResolvedTwice {
-        stands: stands(decided),
-        stands_by: said(&decided.by),
-        lost: ProducedRef::from_parts(&decided.key, Some(resolution)),
-        lost_by: said(by),
-    };
-    decided.disputed.iter().map(conflict).collect()
-}
-
-fn lost(fact: &Fact) -> Option<Conflict> {
-    let Body::Transition(transition) = &fact.body else { return None };
-    let lost = posted(transition);
-    let by = Said { transition_id: lost.transition_id.clone(), stamp: fact.first.to_string() };
-    Some(Conflict::IdUsedTwice { lost, lost_by: by })
 }
 
 fn member(there: &TokenThere, here: Token) -> MemberToken {

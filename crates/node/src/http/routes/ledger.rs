@@ -1,24 +1,27 @@
 //! The routes of the ledger: their shared steps for reads and writes, and the mapping of their errors.
 //!
-//! - [`directives`], [`revisions`], [`comparison`]: directives, and what they said once.
+//! - [`directives`], [`directive_tree`], [`revisions`], [`comparison`]: directives, and what they said once.
 //! - [`pull_requests`]: where pull requests stand; [`webhooks`]: the same, told by GitHub.
-//! - [`packages`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
+//! - [`packages`], [`package_list`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
 //!   kept.
 //! - [`validation`]: queues, their requests and commits, and workers.
 //! - [`environments`]: what runs where. [`whereabouts`]: how far a change has come.
-//! - [`events`]: what has happened.
+//! - [`events`]: what has happened; [`event_origin`]: by whom, and where.
 //! - [`form`]: forms with a file.
 //! - [`administration`]: forms, recovers and verifies the ledger.
 
 mod administration;
 mod comparison;
+mod directive_tree;
 pub(super) mod directives;
 mod downloads;
 mod environments;
+mod event_origin;
 mod events;
 mod form;
 mod incoming_bytes;
 mod package_files;
+mod package_list;
 mod packages;
 mod pull_requests;
 mod retention;
@@ -66,13 +69,16 @@ pub(super) fn router() -> OpenApiRouter<App> {
             directives::patch_directive,
             directives::delete_directive
         ))
+        .routes(routes!(directive_tree::list_folder))
         .routes(routes!(revisions::list_revisions))
         .routes(routes!(revisions::list_revisions_of_before))
         .routes(routes!(revisions::get_revision))
         .routes(routes!(comparison::compare))
         .routes(routes!(pull_requests::put_state))
         .routes(routes!(webhooks::post_delivery))
-        .routes(routes!(packages::list_packages, packages::post_package))
+        .routes(routes!(package_list::list_packages, packages::post_package))
+        .routes(routes!(package_list::list_producers))
+        .routes(routes!(packages::get_provenance))
         .routes(routes!(packages::get_package, packages::delete_package))
         .routes(routes!(packages::finalize_package))
         .routes(routes!(retention::post_extension))
@@ -93,6 +99,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(environments::list_deployments))
         .routes(routes!(whereabouts::get_where))
         .routes(routes!(events::get_events))
+        .routes(routes!(event_origin::get_origin))
         .routes(routes!(administration::post_ledger))
         .routes(routes!(administration::post_recovery))
         .routes(routes!(administration::get_verification))

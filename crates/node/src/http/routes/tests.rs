@@ -82,6 +82,7 @@ impl Node {
             requests: RequestState::default(),
             ledger: None,
             blobs: None,
+            wall_clock: Arc::clone(&options.wall_clock),
             cluster: None,
             is_apart: false,
             region: Region::parse("eu").unwrap(),

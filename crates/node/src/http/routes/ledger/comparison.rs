@@ -8,15 +8,17 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
+use plimsoll_domain::ledger::{Digest, Text};
 use plimsoll_store::ledger::Ledger;
 use plimsoll_wire::http::v1::{DirectiveComparison, Hunk, HunkLine, LinePart};
 use plimsoll_wire::problem::Kind;
 use similar::{ChangeTag, TextDiff};
 
-use super::Reading;
 use super::directives::{active, directive_in_path};
 use super::revisions::named;
+use super::{Reading, to_json};
 use crate::http::app::App;
+use crate::http::comparison_cache::CachedComparison;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, accepted};
 use crate::http::freshness::STALENESS_MS;
@@ -28,8 +30,14 @@ const CONTEXT_LINES: usize = 3;
 /// More lines than anybody reads. Each has a hundred bytes of its own, whatever it says.
 const HUNK_LINES_MAX: usize = 20_000;
 
+/// How many revisions are read to find the previous merged one.
+const UNMERGED_MAX: usize = 1_000;
+
 /// After this time the rest of the diff may not be minimal.
 const COMPARING_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// A text, and what the answer calls it.
+type NamedText = (String, Text);
 
 /// Compare two texts of a directive
 ///
@@ -41,7 +49,8 @@ const COMPARING_TIME_MAX: Duration = Duration::from_secs(2);
     params(
         ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
         ("texts" = String, Path, description = "Two texts with `...` between them. Each is the number of a revision, `latest`, \
-            `latest-merged`, or `current` for the current text.", example = "latest-merged...current"),
+            `latest-merged`, or `current` for the current text. The first can also be `previous-merged`: the latest merged revision before \
+            the second.", example = "latest-merged...current"),
         ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
             the newest ones can be missing."),
     ),
@@ -62,34 +71,70 @@ pub(super) async fn compare(State(app): State<App>, request: Request) -> Result<
     let rule = "must be two texts with ... between them, as latest-merged...current";
     let (from, to) = texts.split_once("...").ok_or_else(|| ApiError::bad_request("texts", rule))?;
     let ledger = reading.ledger.ledger();
-    let permit = app.requests.limits.comparisons.acquire()?;
-    let from = text(ledger, &reading.tenant, &id, from).map_err(|error| reading.aged(error))?;
+    let from = match from {
+        "previous-merged" => previous_merged(ledger, &reading.tenant, &id, to),
+        from => text(ledger, &reading.tenant, &id, from),
+    };
+    let from = from.map_err(|error| reading.aged(error))?;
     let to = text(ledger, &reading.tenant, &id, to).map_err(|error| reading.aged(error))?;
-    let comparing = tokio::task::spawn_blocking(move || {
-        // The work holds the permit, because the client may disconnect meanwhile.
-        let compared = comparison(from, to);
-        drop(permit);
-        compared
-    });
-    let compared = comparing.await.map_err(|error| {
-        tracing::error!(%error, "cannot compare two texts");
-        ApiError::new(Kind::Internal, "the texts cannot be compared")
-    })?;
+    let key = (reading.tenant.clone(), [&from, &to].map(|(name, text)| (name.clone(), digest(text))));
+    let compared = app.requests.comparison_cache.get(&key, compute(&app, &reading, from, to)).await?;
     if accepted(&head.headers).first().is_none_or(|range| range != "text/plain") {
-        return Ok(reading.answer(&compared));
+        return Ok(reading.answer_ready(compared.json));
     }
     let content_type = HeaderValue::from_static("text/plain; charset=utf-8");
     let headers = [(header::CONTENT_TYPE, content_type), (STALENESS_MS, reading.age)];
     Ok((headers, compared.unified).into_response())
 }
 
-/// A text, and what it is called.
-fn text(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId, name: &str) -> Result<(String, Arc<str>), ApiError> {
+async fn compute(
+    app: &App,
+    reading: &Reading<'_>,
+    from: NamedText,
+    to: NamedText,
+) -> Result<CachedComparison, ApiError> {
+    let permit = app.requests.limits.comparisons.acquire()?;
+    let read = |(name, text): NamedText| reading.ledger.ledger().text(&reading.tenant, &text).map(|text| (name, text));
+    let (from, to) = (read(from)?, read(to)?);
+    let comparing = tokio::task::spawn_blocking(move || {
+        // The work holds the permit, because the client may disconnect meanwhile.
+        let compared = comparison(from, to);
+        drop(permit);
+        CachedComparison { json: to_json(&compared).into(), unified: compared.unified.into() }
+    });
+    comparing.await.map_err(|error| {
+        tracing::error!(%error, "cannot compare two texts");
+        ApiError::new(Kind::Internal, "the texts cannot be compared")
+    })
+}
+
+fn digest(text: &Text) -> Digest {
+    match text {
+        Text::Within(text) => Digest::of(text.as_bytes()),
+        Text::Apart { digest, .. } => *digest,
+    }
+}
+
+fn text(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId, name: &str) -> Result<NamedText, ApiError> {
     if name != "current" {
         let revision = named(ledger, tenant, id, name)?;
-        return Ok((revision.number.to_string(), ledger.text(tenant, &revision.content)?));
+        return Ok((revision.number.to_string(), revision.content));
     }
-    Ok((name.to_owned(), ledger.text(tenant, &active(ledger, tenant, id)?.goal)?))
+    Ok((name.to_owned(), active(ledger, tenant, id)?.goal))
+}
+
+/// The latest merged revision before the text `to`.
+fn previous_merged(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId, to: &str) -> Result<NamedText, ApiError> {
+    let before = (to != "current").then(|| named(ledger, tenant, id, to)).transpose()?.map(|revision| revision.number);
+    let latest = named(ledger, tenant, id, "latest-merged")?;
+    let found = match before.filter(|before| *before <= latest.number) {
+        Some(before) => ledger.merged_before(tenant, id, before, UNMERGED_MAX)?,
+        None => Some(latest),
+    };
+    let found = found.ok_or_else(|| {
+        ApiError::new(Kind::NotFound, format!("none of up to {UNMERGED_MAX} revisions before {to} was merged"))
+    })?;
+    Ok((found.number.to_string(), found.content))
 }
 
 fn comparison((from, old): (String, Arc<str>), (to, new): (String, Arc<str>)) -> DirectiveComparison {

@@ -2,12 +2,12 @@
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
+use http::request::Parts;
 use http::{HeaderValue, StatusCode, Uri, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
-    self, Command, CreateDraft, Facet, Invalid, Manifest, Package, PackageId, PackageName, Producer, RetentionClass,
-    Subject, Texts,
+    self, Command, CreateDraft, Invalid, Manifest, Package, PackageId, RetentionClass, Texts,
 };
 use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -21,12 +21,8 @@ use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{Query, read_optional, segment_in_path, segment_text};
 use crate::http::response::json;
-use crate::http::routes::page::{self, List};
 use crate::http::routes::problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::packages::manifest_of;
-
-/// The filter that lists packages by their end.
-const EXPIRES_BEFORE: &str = "expires_before";
 
 /// How often a manifest is made anew because files came in meanwhile.
 const TRIES_MAX: usize = 8;
@@ -138,109 +134,6 @@ pub(super) fn event_of(writing: &Writing<'_>, by: Sequence) -> Result<packages::
     }
 }
 
-/// List packages
-///
-/// Newest first. Packages have to match all filters. Any name in `metadata` can be a filter, such as `metadata.branch=main`.
-#[utoipa::path(
-    get,
-    path = "/packages",
-    tag = "packages",
-    params(
-        ("name" = Option<String>, Query, description = "Only packages with this name."),
-        ("producer" = Option<String>, Query, description = "Only packages of this producer."),
-        ("subject" = Option<String>, Query, description = "Only packages for this subject."),
-        ("retention_class" = Option<String>, Query, description = "Only packages of this retention class."),
-        ("status" = Option<String>, Query, description = "Only packages with this status: `open` or `finalized`."),
-        ("manifest_digest" = Option<String>, Query, description = "Only packages with this manifest."),
-        ("expires_before" = Option<String>, Query, format = DateTime,
-            description = "Only packages that expire before this time, the earliest first. Cannot be combined with other filters."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
-    responses((status = 200, description = "A page of the list.", body = v1::PackagePage), OfLedgerRead),
-)]
-pub(super) async fn list_packages(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let known = [
-        "name",
-        "producer",
-        "subject",
-        "retention_class",
-        "status",
-        "manifest_digest",
-        EXPIRES_BEFORE,
-        "limit",
-        "page",
-    ];
-    let query = Query::parse_with(&head.uri, &known, "metadata.")?;
-    let filters = filters(&query)?;
-    if let Some(before) = query.get(EXPIRES_BEFORE) {
-        if !filters.is_empty() {
-            return Err(ApiError::bad_request(EXPIRES_BEFORE, "cannot be combined with other filters"));
-        }
-        return expiring(&reading, &query, before);
-    }
-    let facets = if filters.is_empty() { vec![Facet::all()] } else { filters };
-    let before = page::page(&query, List::Packages, |event| event.parse().ok().map(Sequence::new))?;
-    let page = reading.ledger.ledger().packages(&reading.tenant, &facets, before, page::limit(&query)?)?;
-    Ok(reading.answer(&v1::PackagePage {
-        items: page.packages.iter().map(shown).collect(),
-        next: page.next.map(|event| page::encode(List::Packages, &event.to_string())),
-    }))
-}
-
-/// The packages that expire before a time.
-fn expiring(reading: &Reading<'_>, query: &Query<'_>, before: &str) -> Result<Response, ApiError> {
-    let before = UnixNanos::from_rfc3339(before)
-        .ok_or_else(|| ApiError::bad_request(EXPIRES_BEFORE, "must be a time, as 2027-01-31T00:00:00Z"))?;
-    let after = page::page(query, List::Expiring, |text| {
-        let (due, package) = text.split_once(' ')?;
-        Some((UnixNanos::parse(due)?, package.parse::<PackageId>().ok()?))
-    })?;
-    let limit = page::limit(query)?;
-    let until = UnixNanos::new(before.get().saturating_sub(1));
-    let due = reading.ledger.ledger().due_packages(&reading.tenant, after, until, limit)?;
-    let last = due.last().filter(|_| due.len() == limit).and_then(|last| Some((last.due_at()?, last.id)));
-    Ok(reading.answer(&v1::PackagePage {
-        // An expired package stays in the index until its files are removed.
-        items: due.iter().filter(|package| !package.is_expired()).map(shown).collect(),
-        next: last.map(|(due, package)| page::encode(List::Expiring, &format!("{due} {package}"))),
-    }))
-}
-
-/// The filters of a query, all of them required.
-fn filters(query: &Query<'_>) -> Result<Vec<Facet>, ApiError> {
-    fn parsed<Value, Broken: std::fmt::Display>(
-        query: &Query<'_>,
-        name: &str,
-        parse: impl Fn(&str) -> Result<Value, Broken>,
-    ) -> Result<Option<Value>, ApiError> {
-        query.get(name).map(parse).transpose().map_err(|rule| ApiError::bad_request(name, rule))
-    }
-    let status = |status: &str| match status {
-        "open" => Ok(false),
-        "finalized" => Ok(true),
-        _ => Err("must be open or finalized"),
-    };
-    let mut facets: Vec<Facet> = [
-        parsed(query, "manifest_digest", str::parse::<Digest>)?.map(|digest| Facet::manifest(&digest)),
-        parsed(query, "subject", |text| Subject::parse(text))?.map(|subject| Facet::subject(&subject)),
-        parsed(query, "name", |text| PackageName::parse(text))?.map(|name| Facet::name(&name)),
-        parsed(query, "producer", |text| Producer::parse(text))?.map(|producer| Facet::producer(&producer)),
-        parsed(query, "retention_class", |text| RetentionClass::parse(text))?
-            .map(|class| Facet::retention_class(&class)),
-        parsed(query, "status", status)?.map(Facet::status),
-    ]
-    .into_iter()
-    .flatten()
-    .collect();
-    facets.extend(query.with_prefix().map(|(name, text)| Facet::metadata(name, text)));
-    Ok(facets)
-}
-
 /// Read a package
 ///
 /// A finalized package can also be read by the digest of its manifest.
@@ -260,6 +153,23 @@ pub(super) async fn get_package(State(app): State<App>, request: Request) -> Res
     let reading = Reading::begin(&app, &head.headers).await?;
     Query::none(&head.uri)?;
     Ok(reading.answer(&shown(&read_package(&reading, &head.uri)?)))
+}
+
+/// Read the provenance of a package
+///
+/// The manifest has it too, but lists all files.
+#[utoipa::path(
+    get,
+    path = "/packages/{id}/provenance",
+    tag = "packages",
+    params(("id" = String, Path, description = "The id of the package, or its `manifest_digest`.", example = "7c1e9a530d2f6f6f")),
+    responses((status = 200, description = "The provenance.", body = v1::PackageProvenance), OfLedgerRead),
+)]
+pub(super) async fn get_provenance(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let reading = Reading::begin(&app, &head.headers).await?;
+    Query::none(&head.uri)?;
+    let provenance = read_package(&reading, &head.uri)?.finalized.map(|finalized| finalized.provenance.to_map());
+    Ok(reading.answer(&v1::PackageProvenance { provenance: provenance.unwrap_or_default() }))
 }
 
 /// The package that a path names, by its id or the digest of its manifest, as it is here.

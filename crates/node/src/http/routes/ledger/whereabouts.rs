@@ -1,7 +1,5 @@
 //! `GET /where`.
 
-use std::time::Duration;
-
 use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
@@ -87,7 +85,7 @@ impl From<LookupError> for ApiError {
         match error {
             LookupError::Ledger(error) => error.into(),
             LookupError::Projections(error) => error.into(),
-            LookupError::Indexing => Self::new(Kind::NotReady, error.to_string()).retry_after(Duration::from_secs(1)),
+            LookupError::Index(error) => error.into(),
         }
     }
 }

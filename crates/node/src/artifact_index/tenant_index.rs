@@ -1,0 +1,79 @@
+//! The index of one tenant's artifacts. Each part has a bound.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use plimsoll_domain::id::{ArtifactId, Status};
+use plimsoll_domain::projection::Transition;
+use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
+
+use super::generations::{Generations, hash};
+
+/// A generation of this many refs takes about 20 MiB.
+const PULL_REQUESTS_MAX: usize = 250_000;
+
+/// A conflict is found if fewer refs were resolved between its two sides. A generation takes about 4 MiB.
+const RESOLUTIONS_MAX: usize = 100_000;
+
+/// The most statuses, latest transitions, and conflicts.
+const LIST_MAX: usize = 1_000;
+
+#[derive(Default)]
+pub(crate) struct TenantIndex {
+    /// Artifacts by the name of a pull request.
+    pull_requests: Generations<ArtifactId, PULL_REQUESTS_MAX>,
+    /// The hashes of resolutions, by artifact and ref.
+    resolutions: Generations<u64, RESOLUTIONS_MAX>,
+    statuses: BTreeSet<Status>,
+    changed: BTreeMap<Timestamp, ArtifactId>,
+    conflicts: BTreeMap<Timestamp, ArtifactId>,
+}
+
+impl TenantIndex {
+    pub(super) fn insert(&mut self, stamp: Timestamp, transition: &Transition) {
+        let Transition { artifact, status, .. } = transition;
+        insert_newest(&mut self.changed, stamp, artifact);
+        if self.statuses.len() < LIST_MAX {
+            self.statuses.insert(status.clone());
+        }
+        for produced in transition.refs() {
+            let (key, Some(resolution)) = (&produced.key, &produced.resolution) else { continue };
+            let name = PullRequestName { repository: RepositoryName::new(&key.target_repo), number: resolution.number };
+            self.pull_requests.insert(hash(name), artifact.clone());
+
+            let key = hash((artifact, &key.target_repo, &key.idempotency_key));
+            let resolution = hash((resolution.number, &resolution.url));
+            if self.resolutions.get(key).any(|other| *other != resolution) {
+                insert_newest(&mut self.conflicts, stamp, artifact);
+            }
+            self.resolutions.insert(key, resolution);
+        }
+    }
+
+    /// The artifacts that may have a ref to a pull request.
+    pub(crate) fn artifacts_of(&self, name: &PullRequestName) -> BTreeSet<ArtifactId> {
+        self.pull_requests.get(hash(name)).cloned().collect()
+    }
+
+    /// The statuses that transitions have set.
+    pub(crate) const fn statuses(&self) -> &BTreeSet<Status> {
+        &self.statuses
+    }
+
+    /// The artifacts of the latest transitions, by stamp.
+    pub(crate) const fn changed(&self) -> &BTreeMap<Timestamp, ArtifactId> {
+        &self.changed
+    }
+
+    /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
+    pub(crate) const fn conflicts(&self) -> &BTreeMap<Timestamp, ArtifactId> {
+        &self.conflicts
+    }
+}
+
+fn insert_newest(newest: &mut BTreeMap<Timestamp, ArtifactId>, stamp: Timestamp, artifact: &ArtifactId) {
+    newest.insert(stamp, artifact.clone());
+    if newest.len() > LIST_MAX {
+        newest.pop_first();
+    }
+}

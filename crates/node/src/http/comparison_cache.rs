@@ -1,0 +1,52 @@
+//! A cache of the differences between texts: each open page of a directive asks for the same ones again and again.
+
+use axum::body::Bytes;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Digest;
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+
+/// Memory for all of them. The largest comparison fits.
+const BYTES_MAX: u64 = 16 << 20;
+
+/// With this few, the library keeps one shard, whose size bounds that of an entry.
+const USUAL_ENTRIES: usize = 32;
+
+/// The name and the digest of each text.
+pub(super) type Compared = (TenantId, [(String, Digest); 2]);
+
+/// A comparison as it is sent.
+#[derive(Clone)]
+pub(super) struct CachedComparison {
+    pub(super) json: Bytes,
+    pub(super) unified: Bytes,
+}
+
+#[derive(Clone)]
+struct Weight;
+
+impl Weighter<Compared, CachedComparison> for Weight {
+    fn weight(&self, _: &Compared, cached: &CachedComparison) -> u64 {
+        const FIXED: usize = 1 << 10;
+        (FIXED + cached.json.len() + cached.unified.len()) as u64
+    }
+}
+
+pub(crate) struct ComparisonCache(Cache<Compared, CachedComparison, Weight>);
+
+impl Default for ComparisonCache {
+    fn default() -> Self {
+        Self(Cache::with_weighter(USUAL_ENTRIES, BYTES_MAX, Weight))
+    }
+}
+
+impl ComparisonCache {
+    /// Of several requests for one comparison, one runs `compare`, and the others wait for it.
+    pub(super) async fn get<Error>(
+        &self,
+        texts: &Compared,
+        compare: impl Future<Output = Result<CachedComparison, Error>>,
+    ) -> Result<CachedComparison, Error> {
+        self.0.get_or_insert_async(texts, compare).await
+    }
+}

@@ -1,0 +1,109 @@
+//! What a page is rendered from: the API, the fields of its address, the nodes, and the time.
+
+use std::time::Duration;
+
+use maud::{Markup, html};
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_wire::http::v1::{EventOrigin, NodeList};
+
+use super::api::{Api, Read};
+use super::form::Form;
+use super::links::Url;
+use super::words;
+
+pub(crate) struct Context {
+    pub(super) api: Api,
+    pub(super) query: Form,
+    pub(super) nodes: NodeList,
+    pub(super) now: UnixNanos,
+}
+
+impl Context {
+    pub(super) async fn read(api: Api, query: Form) -> Read<Self> {
+        let nodes: NodeList = api.get(Url::new("/nodes")).await?;
+        Ok(Self { api, query, now: parse(&nodes.time), nodes })
+    }
+
+    /// How long ago a time of the API was.
+    pub(super) fn since(&self, time: &str) -> Duration {
+        self.now.since(parse(time))
+    }
+
+    /// `4 min ago`, or a date.
+    pub(super) fn ago(&self, time: &str) -> Markup {
+        let age = self.since(time);
+        let text = if age < words::WEEK {
+            format!("{} ago", words::age(age))
+        } else {
+            words::short_date(parse(time), self.now)
+        };
+        html! { time datetime=(machine(time)) title=(words::exact(parse(time))) { (text) } }
+    }
+
+    /// `4 min`, as in "red for 4 min".
+    pub(super) fn lasting(&self, time: &str) -> Markup {
+        html! { time.for datetime=(machine(time)) title=(words::exact(parse(time))) { (words::age(self.since(time))) } }
+    }
+
+    /// The two columns of a row that say when, and in which region. A single node shows no regions.
+    pub(super) fn when(&self, time: Option<&str>, region: Option<&str>) -> Markup {
+        html! {
+            @if let Some(time) = time {
+                span.when { (self.ago(time)) } " "
+                @if let Some(region) = region.filter(|_| !self.nodes.members.is_empty()) { span.where { (region) } " " }
+            }
+        }
+    }
+
+    /// The same for a change of the ledger.
+    pub(super) async fn recorded(&self, subject: &str, time: Option<&str>) -> Markup {
+        self.when(time, self.region_at(subject, time).await.as_deref())
+    }
+
+    /// The region that accepted a change of the ledger, if that is known.
+    pub(super) async fn region_at(&self, subject: &str, time: Option<&str>) -> Option<String> {
+        let time = time.filter(|_| !self.nodes.members.is_empty())?;
+        let url = Url::new("/events/origin").with("subject_id", subject).with("at", time);
+        self.api.get::<EventOrigin>(url).await.ok()?.region
+    }
+
+    /// Those two columns for a stamp, or a version that begins with one.
+    pub(super) fn stamped(&self, stamp: &str) -> Markup {
+        self.when(time_of(stamp).as_deref(), self.region_of(stamp))
+    }
+
+    /// The region of the node that gave a stamp, if that node is known.
+    pub(super) fn region_of(&self, stamp: &str) -> Option<&str> {
+        let node = timestamp(stamp)?.node.to_string();
+        let member = self.nodes.members.iter().find(|member| member.node_id == node).map(|member| &*member.region);
+        member.or((node == self.nodes.node_id).then_some(&self.nodes.region))
+    }
+
+    /// The time `millis` milliseconds ago, as the API writes times.
+    pub(super) fn before(&self, millis: u64) -> String {
+        UnixNanos::new(self.now.get().saturating_sub(millis.saturating_mul(1_000_000))).to_text()
+    }
+}
+
+/// The time of a stamp, as the API writes times.
+pub(super) fn time_of(stamp: &str) -> Option<String> {
+    timestamp(stamp).map(|stamp| stamp.time.to_text())
+}
+
+/// The date of a time of the API.
+pub(super) fn date(time: &str) -> Markup {
+    html! { time.date datetime=(machine(time)) title=(words::exact(parse(time))) { (words::date(parse(time))) } }
+}
+
+fn timestamp(stamp: &str) -> Option<Timestamp> {
+    Timestamp::parse(stamp.get(..Timestamp::TEXT_BYTES)?).ok()
+}
+
+/// A time before 1970, which a user may give a ref, is shown as 1970.
+fn parse(time: &str) -> UnixNanos {
+    UnixNanos::from_rfc3339(time).unwrap_or(UnixNanos::new(0))
+}
+
+fn machine(time: &str) -> String {
+    format!("{:.19}Z", parse(time).to_text())
+}

@@ -1,0 +1,114 @@
+//! The addresses of the console's pages. Names are in the query, where browsers and proxies leave `..` and `%2F` alone.
+
+use std::fmt::{self, Display, Write as _};
+
+use maud::Render;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode_byte, utf8_percent_encode};
+
+pub(super) const HOME: &str = "/console";
+pub(super) const WHERE: &str = "/console/where";
+pub(super) const ARTIFACTS: &str = "/console/artifacts";
+pub(super) const ARTIFACT: &str = "/console/artifact";
+pub(super) const REPLICAS: &str = "/console/replicas";
+pub(super) const DIRECTIVES: &str = "/console/directives";
+pub(super) const DIRECTIVE: &str = "/console/directive";
+pub(super) const FOLDER: &str = "/console/folder";
+pub(super) const REVISIONS: &str = "/console/revisions";
+pub(super) const REVISION: &str = "/console/revision";
+pub(super) const PACKAGES: &str = "/console/packages";
+pub(super) const PACKAGE: &str = "/console/package";
+pub(super) const DOWNLOAD: &str = "/console/download";
+pub(super) const TRUNK: &str = "/console/trunk";
+pub(super) const LOG: &str = "/console/log";
+pub(super) const CLUSTER: &str = "/console/cluster";
+pub(super) const SIGN_IN: &str = "/console/sign-in";
+pub(super) const SIGN_OUT: &str = "/console/sign-out";
+
+/// Leaves the usual names readable.
+const ENCODED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'/').remove(b':').remove(b'@');
+const ENCODED_IN_SEGMENT: &AsciiSet = &ENCODED.add(b'/');
+
+/// A path and a query at this node, of the console or of the API.
+#[derive(Debug, Clone)]
+pub(super) struct Url(String);
+
+impl Url {
+    pub(super) fn new(path: &str) -> Self {
+        Self(path.to_owned())
+    }
+
+    /// Appends a name as one segment. All of it is encoded, so that it is never taken for a route.
+    pub(super) fn name(mut self, name: &str) -> Self {
+        self.0.push('/');
+        self.0.extend(name.bytes().map(percent_encode_byte));
+        self
+    }
+
+    /// Appends an id or a number as one segment. The API does not decode those.
+    pub(super) fn id(mut self, id: &str) -> Self {
+        self.0.push('/');
+        self.0.extend(utf8_percent_encode(id, ENCODED_IN_SEGMENT));
+        self
+    }
+
+    pub(super) fn path(mut self, rest: &str) -> Self {
+        self.0.push_str(rest);
+        self
+    }
+
+    pub(super) fn with(mut self, name: &str, value: impl Display) -> Self {
+        let separator = if self.0.contains('?') { '&' } else { '?' };
+        let _ = write!(self.0, "{separator}{name}={}", utf8_percent_encode(&value.to_string(), ENCODED));
+        self
+    }
+
+    pub(super) fn with_some(self, name: &str, value: Option<impl Display>) -> Self {
+        match value {
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+}
+
+impl Display for Url {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl Render for Url {
+    fn render_to(&self, html: &mut String) {
+        self.0.render_to(html);
+    }
+}
+
+pub(super) fn whereabouts(of: &str) -> Url {
+    Url::new(WHERE).with("q", of)
+}
+
+pub(super) fn artifact(id: &str) -> Url {
+    Url::new(ARTIFACT).with("id", id)
+}
+
+pub(super) fn directive(id: &str) -> Url {
+    Url::new(DIRECTIVE).with("id", id)
+}
+
+pub(super) fn revision(id: &str, version: u64) -> Url {
+    Url::new(REVISION).with("id", id).with("version", version)
+}
+
+pub(super) fn package(id: &str) -> Url {
+    Url::new(PACKAGE).with("id", id)
+}
+
+pub(super) fn queue(name: &str) -> Url {
+    Url::new(TRUNK).with("queue", name)
+}
+
+/// Whether a user's text may become a link to another site.
+pub(super) fn is_web(url: &str) -> bool {
+    url.split_once("://")
+        .is_some_and(|(scheme, _)| ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web)))
+}

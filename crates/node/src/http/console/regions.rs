@@ -1,0 +1,166 @@
+//! How current the data of each other region is at this node.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{NodeList, NodeSummary};
+
+use super::context::Context;
+use super::{links, parts, words};
+
+/// A region needs attention beyond this lag, like the alert `PlimsollMemberLag`.
+const LAG_MS_MAX: u64 = 30_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Health {
+    Current,
+    Behind,
+    /// Some of its nodes are down.
+    Degraded,
+    /// All of its nodes are down, as seen from here.
+    CutOff,
+}
+
+/// The other members in one region, which may be this node's own.
+pub(super) struct Region<'a> {
+    pub(super) name: &'a str,
+    pub(super) health: Health,
+    /// The greatest lag of its members; `None` if that of one is not known.
+    pub(super) lag_ms: Option<u64>,
+    down: usize,
+    nodes: usize,
+}
+
+/// The regions by name. Members that have left do not count.
+pub(super) fn of(nodes: &NodeList) -> Vec<Region<'_>> {
+    let mut by_name: BTreeMap<&str, Vec<&NodeSummary>> = BTreeMap::new();
+    for member in nodes.members.iter().filter(|member| member.state != "gone") {
+        by_name.entry(&member.region).or_default().push(member);
+    }
+    let regions = by_name.into_iter().map(|(name, members)| {
+        let down = members.iter().filter(|member| member.state == "down").count();
+        let all = members.len() + usize::from(name == nodes.region);
+        let lag_ms = members.iter().try_fold(0, |most, member| Some(most.max(member.lag_ms?)));
+        let health = match down {
+            0 if lag_ms.is_some_and(|lag| lag <= LAG_MS_MAX) => Health::Current,
+            0 => Health::Behind,
+            _ if down < all => Health::Degraded,
+            _ => Health::CutOff,
+        };
+        Region { name, health, lag_ms, down, nodes: all }
+    });
+    regions.collect()
+}
+
+impl Region<'_> {
+    /// `ap is cut off`.
+    pub(super) fn headline(&self) -> String {
+        let Self { name, down, nodes, .. } = self;
+        match self.health {
+            Health::Current => format!("{name} is up to date"),
+            Health::Behind => format!("{name} lags behind"),
+            Health::Degraded => format!("{name} has {down} of {nodes} nodes down"),
+            Health::CutOff => format!("{name} is cut off"),
+        }
+    }
+
+    /// What that means for the reader.
+    pub(super) fn consequence(&self, context: &Context) -> Markup {
+        html! {
+            @match self.health {
+                Health::CutOff => "This node cannot reach it. If it is running, it still takes transitions. ",
+                Health::Degraded => "Its other nodes go on. ",
+                Health::Behind | Health::Current => {},
+            }
+            @match self.lag_ms {
+                Some(lag) => { "Its changes of the last " (context.lasting(&context.before(lag))) " may be missing here." },
+                None => "Nothing has arrived from there since this node started.",
+            }
+        }
+    }
+
+    /// The row of a region that needs attention.
+    pub(super) fn attention(&self, context: &Context) -> Markup {
+        html! {
+            li data-key=(self.name) {
+                span.what.odd { (parts::icon("odd")) " Region" } " "
+                (context.when(self.lag_ms.map(|lag| context.before(lag)).as_deref(), Some(self.name)))
+                div.fact { p { a href=(links::CLUSTER) { (self.headline()) } } p { (self.consequence(context)) } }
+            }
+        }
+    }
+}
+
+/// The sentence of the footer about the data of the other regions.
+pub(super) fn freshness(nodes: &NodeList) -> String {
+    let regions = of(nodes);
+    let names = |is_current: bool| {
+        let matching = regions.iter().filter(|region| (region.health == Health::Current) == is_current);
+        words::list(&matching.map(|region| region.name).collect::<Vec<_>>())
+    };
+    match (names(true), names(false)) {
+        (current, late) if current.is_empty() && late.is_empty() => String::new(),
+        (current, late) if late.is_empty() => format!("It is up to date with {current}."),
+        (_, late) => format!("It may lack changes from {late}."),
+    }
+}
+
+/// Why the ledger is not current at this node; `None` if it is, or if there is none.
+pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
+    match nodes.ledger_state.as_deref() {
+        Some("ready" | "none") => None,
+        Some("no_majority") => Some("This node has no quorum of the ledger"),
+        Some("forming") => Some("This node is still joining the ledger"),
+        Some("upgrade_needed") => Some("This node needs an upgrade to follow the ledger"),
+        Some("apart") => Some("This node's ledger differs from that of the others"),
+        _ => Some("This node's copy of the ledger has failed"),
+    }
+}
+
+/// What that trouble means for the reader.
+pub(super) fn ledger_consequence(context: &Context) -> Markup {
+    html! {
+        "Directives, packages and the trunk cannot be changed through it, and "
+        @match context.nodes.ledger_staleness_ms {
+            Some(staleness) => { "their changes of the last " (context.lasting(&context.before(staleness))) " may be missing here." },
+            None => "their latest changes may be missing here.",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_region_is_as_healthy_as_its_worst_member() {
+        let members = [
+            ("ap", "down", Some(9_000)),
+            ("eu", "down", Some(9_000)),
+            ("sa", "gone", None),
+            ("us", "alive", Some(10)),
+            ("us", "suspect", Some(LAG_MS_MAX)),
+            ("za", "alive", Some(10)),
+            ("za", "alive", Some(LAG_MS_MAX + 1)),
+        ];
+        let members = members.map(|(region, state, lag_ms)| NodeSummary {
+            node_id: String::new(),
+            region: region.to_owned(),
+            state: state.to_owned(),
+            http: None,
+            lag_ms,
+            last_seen: None,
+        });
+        let nodes = NodeList {
+            node_id: String::new(),
+            region: "eu".to_owned(),
+            time: String::new(),
+            ledger_state: None,
+            ledger_staleness_ms: None,
+            members: members.into(),
+        };
+        let headlines: Vec<String> = of(&nodes).iter().map(Region::headline).collect();
+        assert_eq!(headlines, ["ap is cut off", "eu has 1 of 2 nodes down", "us is up to date", "za lags behind"]);
+        assert_eq!(freshness(&nodes), "It may lack changes from ap, eu and za.");
+    }
+}

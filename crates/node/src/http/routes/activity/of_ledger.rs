@@ -1,0 +1,99 @@
+//! The events of the ledger that people want to hear of.
+
+use std::collections::BTreeSet;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::directives::PullRequestState;
+use plimsoll_domain::ledger::validation::{Cause, Notice};
+use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, environments, packages, validation};
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::http::v1::Activity;
+use plimsoll_wire::record::ledger::RecordedEvent;
+
+use crate::validation::logs::PRODUCER;
+
+/// How many events are read: some milliseconds of work. A package has an event for each file.
+const EVENTS_MAX: usize = 2_000;
+
+/// The payloads of other events are not decoded.
+const SUBJECT_KINDS: [&str; 5] = ["directive", "pull_request", "queue", "package", "environment"];
+
+/// Up to `limit` changes, newest first.
+pub(super) fn latest(ledger: &Ledger, tenant: &TenantId, limit: usize) -> Result<Vec<Activity>, LedgerError> {
+    let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
+    for event in ledger.recent_events(tenant).take(EVENTS_MAX) {
+        let Some(item) = activity(ledger, tenant, &event?)? else { continue };
+        if seen.insert((item.kind.clone(), item.name.clone(), item.commit.clone(), item.package_id.clone())) {
+            items.push(item);
+        }
+        if items.len() == limit {
+            break;
+        }
+    }
+    Ok(items)
+}
+
+fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result<Option<Activity>, LedgerError> {
+    if !SUBJECT_KINDS.contains(&&*event.kind.subject_kind) {
+        return Ok(None);
+    }
+    let mut region = event.region();
+    let item = match event.event()?.body {
+        EventBody::Directives(event) => of_directive(event),
+        EventBody::Validation(event) => of_queue(&event),
+        EventBody::Packages(packages::Event::Finalized { package, .. }) => {
+            // The log of a build is no news beside its verdict.
+            let package = ledger.package(tenant, package)?.filter(|package| package.producer.as_str() != PRODUCER);
+            let Some(package) = package else { return Ok(None) };
+            region = ledger.event(tenant, package.created_by)?.and_then(|created| created.region());
+            let (title, package_id) = (Some(package.subject.into()), Some(package.id.to_string()));
+            Some(Activity { title, package_id, ..new("package", package.name.as_str(), "finalized") })
+        }
+        EventBody::Environments(environments::Event::Deployed(environment)) => Some(Activity {
+            title: Some(environment.current.subject.to_string()),
+            package_id: environment.current.package.as_ref().map(|package| package.id.to_string()),
+            ..new("environment", environment.name.as_str(), "deployed")
+        }),
+        EventBody::Packages(_) | EventBody::Environments(_) | EventBody::FoundDone { .. } => None,
+    };
+    Ok(item.map(|item| Activity { at: event.origin.created_at.to_text(), region: region.map(String::from), ..item }))
+}
+
+fn of_directive(event: directives::Event) -> Option<Activity> {
+    let (url, state) = match event {
+        directives::Event::Written { directive, frozen } => {
+            let state = if frozen.is_some() { "frozen" } else { "written" };
+            let (title, revision) = (directive.title.map(String::from), frozen.map(RevisionNumber::number));
+            return Some(Activity { title, revision, ..new("directive", directive.id.as_str(), state) });
+        }
+        directives::Event::Retired { directive } => return Some(new("directive", directive.id.as_str(), "retired")),
+        directives::Event::PullRequestReported { url, state } => (url, state),
+        directives::Event::PullRequestSeen { report, is_other_state: true, .. } => (report.url, report.state),
+        directives::Event::PullRequestSeen { .. } => return None,
+        directives::Event::MergeReported { url, .. } => (url, PullRequestState::Merged),
+    };
+    Some(new("pull_request", url.as_str(), state.name()))
+}
+
+fn of_queue(event: &validation::Event) -> Option<Activity> {
+    let (kind, state, commit, title) = if let Cause::LineUpdated(update) = &event.cause {
+        let head = update.commits.last()?;
+        ("commit", "pushed", &head.id, &head.title)
+    } else {
+        let number = event.notices.iter().find_map(|notice| match notice {
+            Notice::Recorded { request, .. } => Some(*request),
+            Notice::Started(_) | Notice::Cancelled(_) => None,
+        })?;
+        let request = event.requests.iter().find(|request| request.number == number)?;
+        ("validation", request.verdict()?.colour.name(), &request.commit, &request.title)
+    };
+    Some(Activity {
+        commit: Some(commit.to_string()),
+        title: Some(title.to_string()),
+        ..new(kind, event.name.as_str(), state)
+    })
+}
+
+fn new(kind: &str, name: &str, state: &str) -> Activity {
+    Activity { kind: kind.to_owned(), name: name.to_owned(), state: state.to_owned(), ..Activity::default() }
+}

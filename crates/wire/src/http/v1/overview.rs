@@ -1,0 +1,155 @@
+//! The JSON of the reads that give an overview of a tenant. Times are RFC 3339. Kinds and states are texts, and may get new values.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Conflict;
+
+/// A node, and how current its data is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeList {
+    /// The id of this node.
+    pub node_id: String,
+    /// Its region.
+    pub region: String,
+    /// The time by its clock.
+    #[schema(format = DateTime)]
+    pub time: String,
+    /// `none`, `forming`, `ready`, `no_majority`, `upgrade_needed`, `failed` or `apart`; `null` if the node does not take part.
+    #[schema(required = true)]
+    pub ledger_state: Option<String>,
+    /// Changes of the ledger that are older than this many milliseconds are here; `null` if the node cannot tell.
+    #[schema(required = true)]
+    pub ledger_staleness_ms: Option<u64>,
+    /// The other members.
+    pub members: Vec<NodeSummary>,
+}
+
+/// Another member, as a node sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeSummary {
+    /// Its id, which is also the end of the stamps that it gives.
+    pub node_id: String,
+    /// Its region.
+    pub region: String,
+    /// `alive`, `suspect` or `down`, according to the failure detector; `gone` if it has left or was removed.
+    pub state: String,
+    /// Its address for clients: host and port. `null` for a request without an API token.
+    #[schema(required = true)]
+    pub http: Option<String>,
+    /// All data that it had this many milliseconds ago has arrived here; `null` if nothing is known since the start.
+    #[schema(required = true)]
+    pub lag_ms: Option<u64>,
+    /// The time of its last message; `null` if there was none since the start.
+    #[schema(required = true, format = DateTime)]
+    pub last_seen: Option<String>,
+}
+
+/// The latest changes of a tenant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ActivityList {
+    /// The changes, newest first.
+    pub items: Vec<Activity>,
+}
+
+/// One change of an artifact, or of the ledger.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Activity {
+    /// `artifact`, `directive`, `pull_request`, `commit`, `validation`, `package` or `environment`.
+    pub kind: String,
+    /// The artifact, the directive, the URL of the pull request, the queue of the commit or validation, the package, or the environment.
+    pub name: String,
+    /// By kind. `artifact`: its status. `directive`: `written`, `frozen` or `retired`. `pull_request`: `open`, `closed` or `merged`.
+    /// `commit`: `pushed`. `validation`: `green` or `red`. `package`: `finalized`. `environment`: `deployed`.
+    pub state: String,
+    /// When it happened.
+    #[schema(format = DateTime)]
+    pub at: String,
+    /// The region in which it was accepted, if that is known.
+    #[schema(required = true)]
+    pub region: Option<String>,
+    /// The title of the directive or commit, or the subject of the package or deployment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
+    /// The revision that was frozen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+    /// The commit that became the head of the branch, or that was validated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The package that was finalized or deployed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_id: Option<String>,
+    /// The URL of a resolved ref in the artifact's transition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pr_url: Option<String>,
+}
+
+/// Who made a change of the ledger, and where.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EventOrigin {
+    /// The number of its event.
+    pub sequence: u64,
+    /// The name of the API token in the configuration.
+    pub actor: String,
+    /// The region of the node that accepted it. `null` for a single node, for the event that finalizes a package, and for events of
+    /// earlier versions.
+    #[schema(required = true)]
+    pub region: Option<String>,
+}
+
+/// The artifacts that have conflicts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ConflictList {
+    /// The artifacts, the one with the newest conflict first.
+    pub items: Vec<ArtifactConflicts>,
+}
+
+/// An artifact with its conflicts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ArtifactConflicts {
+    /// The artifact.
+    pub artifact_id: String,
+    /// Its conflicts.
+    pub conflicts: Vec<Conflict>,
+}
+
+/// Names that a list can be filtered by.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NameList {
+    /// At most 1,000 names, sorted by their bytes.
+    pub items: Vec<String>,
+}
+
+/// A page of one folder of directives, sorted by the bytes of the ids.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DirectiveFolder {
+    /// The paths of the folders in it, each ending in `/`.
+    pub folders: Vec<String>,
+    /// The directives directly in it.
+    pub directives: Vec<DirectiveLeaf>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
+
+/// A directive in a folder.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DirectiveLeaf {
+    /// Its whole id.
+    pub id: String,
+    /// Its title.
+    #[schema(required = true)]
+    pub title: Option<String>,
+    /// How many revisions it has.
+    pub revisions: u64,
+}
+
+/// The origin of a package, as its producer stated it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PackageProvenance {
+    /// Texts by name. There are none before the package is finalized.
+    pub provenance: BTreeMap<String, String>,
+}

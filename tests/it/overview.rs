@@ -1,0 +1,176 @@
+//! The reads that the console needs and that other programs get too: folders, searches, conflicts, activity and nodes.
+
+use plimsoll_tests::cli::{run, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::{Node, OTHER_TOKEN, READ_TOKEN, Start};
+use plimsoll_tests::trace::{pending, resolved, transition};
+use plimsoll_tests::trunk::{Trunk, send};
+use serde_json::{Value, json};
+
+fn node() -> (Node, tempfile::TempDir) {
+    let data = tempfile::tempdir().unwrap();
+    (Start::on(data.path()).start().unwrap(), data)
+}
+
+/// Writes a directive, and reports the state of its pull request.
+fn direct(node: &Node, id: &str, goal: &str, pull_request: Option<(u64, &str)>) {
+    let path = format!("/directives/{}", id.replace('/', "%2F"));
+    let url = pull_request.map(|(number, _)| format!("https://github.com/acme/web/pull/{number}"));
+    let body = json!({"goal": goal, "pr_url": url}).to_string();
+    let condition = if node.get(&path).status == 200 { "if-match" } else { "if-none-match" };
+    let answer = node.send("PUT", &path, &[("content-type", "application/json"), (condition, "*")], body.as_bytes());
+    assert!(answer.status < 300, "{}", answer.text);
+    if let Some((_, state)) = pull_request {
+        assert_eq!(send(node, "PUT", "/pull-requests/state", &json!({"pr_url": url, "pr_state": state})).status, 200);
+    }
+}
+
+/// Some fields of each item of a list.
+fn fields(list: &Value, names: &[&str]) -> Vec<String> {
+    let line = |item: &Value| names.iter().map(|name| item[name].as_str().unwrap_or("-")).collect::<Vec<_>>().join(" ");
+    list.as_array().unwrap().iter().map(line).collect()
+}
+
+fn get_as(node: &Node, token: &str, path: &str) -> Value {
+    node.send("GET", path, &[("authorization", &format!("Bearer {token}"))], &[]).json()
+}
+
+#[test]
+fn a_folder_has_each_entry_once_with_any_size_of_page() {
+    let (node, _data) = node();
+    for id in ["a", "a-b", "a/", "a/x", "a/y/1", "a/y/2", "a0", "b//c", "gone/x", "é/x"] {
+        direct(&node, id, "Do it.", (id == "a").then_some((1, "open")));
+    }
+    assert_eq!(node.send("DELETE", "/directives/gone%2Fx", &[], &[]).status, 204);
+    for (folder, expected) in
+        [("", "a a-b a/ a0 b/ é/"), ("a/", "a/ a/x a/y/"), ("b/", "b//"), ("b//", "b//c"), ("gone/", "")]
+    {
+        for limit in [1, 2, 100] {
+            let (mut names, mut page) = (Vec::new(), String::new());
+            loop {
+                let found = node.get(&format!("/directive-tree?folder={folder}&limit={limit}{page}")).json();
+                names.extend(found["folders"].as_array().unwrap().iter().map(|path| path.as_str().unwrap().to_owned()));
+                names.extend(fields(&found["directives"], &["id"]));
+                let Some(next) = found["next"].as_str() else { break };
+                page = format!("&page={next}");
+            }
+            names.sort();
+            assert_eq!(names.join(" "), expected, "{folder} by {limit}");
+        }
+    }
+    assert_eq!(node.get("/directive-tree").json()["directives"][0]["revisions"], 1);
+    assert_eq!(node.get("/directive-tree?folder=a").json()["field"], "folder");
+}
+
+#[test]
+fn a_text_is_compared_with_the_last_merged_one_before_it() {
+    let (node, _data) = node();
+    for (number, state) in (1..).zip(["closed", "merged", "closed", "merged", "open"]) {
+        direct(&node, "login", &format!("Try {number}."), Some((number, state)));
+    }
+    let from = |to| node.get(&format!("/directives/login/compare/previous-merged...{to}")).json()["from"].clone();
+    let found = ["1", "2", "3", "4", "5", "6", "current"].map(from);
+    assert_eq!(json!(found), json!([null, null, "2", "2", "4", null, "4"]));
+}
+
+#[test]
+fn packages_are_searched_page_by_page_and_a_producer_goes_with_its_last_one() {
+    let (node, data) = node();
+    let push = |name: &str, producer: &str, subject: &str| {
+        let folder = tempfile::tempdir_in(data.path()).unwrap();
+        let options = ["--name", name, "--producer", producer, "--subject", subject, "--provenance", "run=7"];
+        let pushed = run(&node.url, &[&["push", text(folder.path())], &options[..]].concat()).json();
+        format!("/packages/{}", pushed["id"].as_str().unwrap())
+    };
+    let docs = push("ΟΔΟΣΗΜΑ", "ci/docs", "acme/api");
+    assert_eq!(node.get("/producers").json()["items"], json!(["ci/docs"]));
+    for (name, subject) in [("Web-site", "acme/api"), ("server", "acme/api"), ("manual", "acme/web")] {
+        push(name, "ci/build", subject);
+    }
+    let first = node.get("/packages?search=WEB&limit=1").json();
+    let second = node.get(&format!("/packages?search=WEB&limit=1&page={}", first["next"].as_str().unwrap())).json();
+    assert_eq!([&first, &second].map(|page| fields(&page["items"], &["name"])), [["manual"], ["Web-site"]]);
+    assert_eq!(second["next"], Value::Null);
+    assert_eq!(fields(&node.get("/packages?search=%CE%9F%CE%A3").json()["items"], &["name"]), ["ΟΔΟΣΗΜΑ"]);
+    assert_eq!(node.get(&format!("{docs}/provenance")).json()["provenance"]["run"], "7");
+
+    assert_eq!(node.get("/producers").json()["items"], json!(["ci/build", "ci/docs"]));
+    assert_eq!(node.send("DELETE", &docs, &[], &[]).status, 204);
+    assert_eq!(node.get("/producers").json()["items"], json!(["ci/build"]));
+}
+
+#[test]
+fn the_activity_has_the_latest_change_of_each_thing_of_its_tenant() {
+    let (node, _data) = node();
+    for (artifact, status) in [("a", "draft"), ("gone", "draft"), ("b", "draft")] {
+        node.post(&transition(artifact, &format!("{artifact}-{status}"), status, &[]));
+    }
+    direct(&node, "login", "Log in.", None);
+    direct(&node, "login", "Log in now.", Some((7, "merged")));
+    node.post(&transition("a", "again", "approved", &[]));
+    assert_eq!(node.send("DELETE", "/projections/gone", &[], &[]).status / 100, 2);
+    let activity = |query: &str| fields(&node.get(&format!("/activity{query}")).json()["items"], &["name", "state"]);
+    assert_eq!(activity(""), ["a approved", "https://github.com/acme/web/pull/7 merged", "login frozen", "b draft"]);
+    assert_eq!(activity("?limit=1"), ["a approved"]);
+    assert_eq!(node.get("/statuses").json()["items"], json!(["approved", "draft"]));
+    for path in ["/activity", "/statuses", "/conflicts", "/producers"] {
+        assert_eq!(get_as(&node, OTHER_TOKEN, path)["items"], json!([]), "{path}");
+    }
+}
+
+#[test]
+fn conflicts_are_listed_also_after_a_restart_and_until_their_artifact_is_retired() {
+    let mut trunk = Trunk::empty();
+    trunk.serve(2, "");
+    let post =
+        |trunk: &Trunk, transition: Value| until("a node takes it", || trunk.node().post(&transition).status < 300);
+    post(&trunk, transition("calm", "calm", "draft", &[]));
+    // Each node writes while the other is down.
+    for (number, down) in [(7, 1), (8, 0)] {
+        trunk.kill_node(down);
+        if down == 0 {
+            trunk.start_node(1);
+        }
+        post(&trunk, transition("refs", &format!("open-{number}"), "draft", &[pending("k")]));
+        post(&trunk, transition("refs", &format!("resolve-{number}"), "in_review", &[resolved("k", number)]));
+        post(&trunk, transition("ids", "same", &format!("status-{number}"), &[]));
+    }
+    trunk.start_node(0);
+    let listed = |node: &Node| fields(&node.get("/conflicts").json()["items"], &["artifact_id"]);
+    until("a node lists both conflicts", || trunk.running().any(|node| listed(node) == ["ids", "refs"]));
+    until("both list that of the ref", || trunk.running().all(|node| listed(node).contains(&"refs".to_owned())));
+    assert_eq!(trunk.node().get("/conflicts?since=2200-01-01T00:00:00Z").json()["items"], json!([]));
+    trunk.kill_node(0);
+    trunk.start_node(0);
+    until("it is listed again", || trunk.node().get("/conflicts").text.contains("resolved_twice"));
+    for artifact in ["refs", "ids"] {
+        until("it is retired", || {
+            trunk.node().send("DELETE", &format!("/projections/{artifact}"), &[], &[]).status < 300
+        });
+    }
+    assert_eq!(listed(trunk.node()), [""; 0]);
+}
+
+#[test]
+fn every_reader_sees_the_nodes_but_their_addresses_need_a_token() {
+    let mut trunk = Trunk::empty();
+    trunk.serve(2, "anon_projections = 'acme'");
+    let [first, second] = trunk.running().collect::<Vec<_>>()[..] else { panic!("two nodes run") };
+    let nodes = get_as(first, READ_TOKEN, "/nodes");
+    assert_eq!(format!("http://{}", nodes["members"][0]["http"].as_str().unwrap()), second.url);
+    let anonymous = ureq::get(format!("{}/nodes", first.url)).call().unwrap().body_mut().read_to_string().unwrap();
+    let anonymous: Value = serde_json::from_str(&anonymous).unwrap();
+    assert_eq!(fields(&anonymous["members"], &["region", "http"]), ["default -"]);
+}
+
+#[test]
+fn a_time_of_the_ledger_leads_to_its_event_and_a_single_node_records_no_region() {
+    let (node, _data) = node();
+    direct(&node, "login", "Log in.", Some((7, "open")));
+    let at = node.get("/directives/login/revisions/1").json()["frozen_at"].as_str().unwrap().to_owned();
+    let origin = |subject: &str, at: &str| node.get(&format!("/events/origin?subject_id={subject}&at={at}"));
+    let encoded = at.replace('+', "%2B");
+    assert_eq!(origin("login", &encoded).json(), json!({"sequence": 1, "actor": "acme", "region": null}));
+    assert_eq!(origin("logout", &encoded).status, 404);
+    assert_eq!(origin("login", "yesterday").json()["field"], "at");
+}
