@@ -1,0 +1,90 @@
+#!/bin/bash
+# The only step of action.yml. The inputs arrive as variables, so that no value is ever read as shell code.
+set -euo pipefail
+
+usage() {
+    echo "::error title=Plimsoll::$1"
+    exit 2
+}
+
+# The name of the variable for an input.
+variable() {
+    echo "INPUT_$1" | tr '[:lower:]-' '[:upper:]_'
+}
+
+# Adds a required input as an argument.
+operand() {
+    local name
+    name=$(variable "$1")
+    [[ ${!name} ]] || usage "The command $INPUT_COMMAND needs the input $1, which is empty."
+    operands+=("${!name}")
+}
+
+# Adds an option once for each line of the input with the same name.
+option() {
+    local name line
+    name=$(variable "$1")
+    while read -r line; do
+        [[ -z $line ]] || options+=("--$1=$line")
+    done <<<"${!name}"
+}
+
+flag() {
+    local name
+    name=$(variable "$1")
+    case ${!name} in
+        true) options+=("--$1") ;;
+        false | '') ;;
+        *) usage "The input $1 must be true or false." ;;
+    esac
+}
+
+output() {
+    echo "$1=$2" | tee -a "$GITHUB_OUTPUT"
+}
+
+operands=()
+case $INPUT_COMMAND in
+    install) ;;
+    push)
+        options=(push)
+        operand path
+        for input in name producer subject retention-class metadata provenance exclude; do option "$input"; done
+        flag gitignore
+        ;;
+    pull)
+        options=(pull)
+        operand package
+        operand path
+        ;;
+    wait)
+        options=(validation wait "--until-green=$INPUT_COMMIT")
+        operand queue
+        option timeout
+        flag fail-on-red
+        ;;
+    deployed)
+        [[ $INPUT_ENVIRONMENT ]] || usage "The command deployed needs the input environment, which is empty."
+        options=(deployed "--to=$INPUT_ENVIRONMENT")
+        operand package
+        option link
+        ;;
+    *) usage "The input command must be install, push, pull, wait or deployed." ;;
+esac
+
+export PLIMSOLL_URL=${INPUT_URL:-${PLIMSOLL_URL:-}} PLIMSOLL_TOKEN=${INPUT_TOKEN:-${PLIMSOLL_TOKEN:-}}
+# The runner empties RUNNER_TEMP for each job, so a job downloads once from each cluster.
+folder=$RUNNER_TEMP/plimsoll-$(sha256sum <<<"$PLIMSOLL_URL" | cut -c 1-16)
+[[ -x $folder/plimsoll ]] || sh "$GITHUB_ACTION_PATH/fetch-plimsoll.sh" "$folder"
+echo "$folder" >>"$GITHUB_PATH"
+[[ $INPUT_COMMAND != install ]] || exit 0
+
+answer=$("$folder/plimsoll" "${options[@]}" -- "${operands[@]}")
+case $INPUT_COMMAND in
+    push)
+        output id "${answer% *}"
+        output digest "${answer#* }"
+        ;;
+    wait) output green "$answer" ;;
+    *) echo "$answer" ;;
+esac
