@@ -1,0 +1,88 @@
+{{/* Short enough for the name of a CronJob, with its suffix. */}}
+{{- define "plimsoll.name" -}}
+{{ ternary .Release.Name (printf "%s-plimsoll" .Release.Name) (contains "plimsoll" .Release.Name) | trunc 45 | trimSuffix "-" }}
+{{- end }}
+
+{{/* The DNS name of a pod. Takes the root context and the pod's ordinal. */}}
+{{- define "plimsoll.host" -}}
+{{- $root := first . }}{{ $name := include "plimsoll.name" $root -}}
+{{ $name }}-{{ last . }}.{{ $name }}-peers.{{ $root.Release.Namespace }}.svc
+{{- end }}
+
+{{- define "plimsoll.labels" -}}
+app.kubernetes.io/name: plimsoll
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The pods of jobs do not have these labels, so they get no requests and do not count for the disruption budget. */}}
+{{- define "plimsoll.nodeLabels" -}}
+{{ include "plimsoll.labels" . }}
+app.kubernetes.io/component: node
+{{- end }}
+
+{{/* What all pods have in common. */}}
+{{- define "plimsoll.pod" -}}
+automountServiceAccountToken: false
+# The variables for a Service named plimsoll would look like settings.
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  # Otherwise each start would open all files to the group.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* What all containers have in common. */}}
+{{- define "plimsoll.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{/* The variables for a client of pod 0. Takes the root context and the key of its API token. */}}
+{{- define "plimsoll.clientEnv" -}}
+- name: PLIMSOLL_URL
+  value: https://{{ include "plimsoll.host" (list (first .) 0) }}:7171
+- name: PLIMSOLL_TOKEN
+  valueFrom:
+    secretKeyRef:
+      name: {{ (first .).Values.tokensSecret | quote }}
+      key: {{ last . }}
+- name: SSL_CERT_FILE
+  value: /etc/plimsoll/tls/ca.pem
+# SSL_CERT_FILE alone would replace the public authorities, which a bucket needs.
+- name: SSL_CERT_DIR
+  value: /etc/ssl/certs
+{{- end }}
+
+{{/* The volume with the CA's certificate. A node appends the items of its own certificate and key. */}}
+{{- define "plimsoll.tlsVolume" -}}
+- name: tls
+  secret:
+    secretName: {{ .Values.tls.secret | default (printf "%s-tls" (include "plimsoll.name" .)) | quote }}
+    defaultMode: 0440
+    items:
+      - key: {{ if .Values.tls.secret }}ca.pem{{ else }}ca.crt{{ end }}
+        path: ca.pem
+{{- end }}

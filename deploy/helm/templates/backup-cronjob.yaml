@@ -1,0 +1,45 @@
+{{- $backup := .Values.backup }}
+{{- if $backup.destination }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "plimsoll.name" . }}-backup
+  labels: {{- include "plimsoll.labels" . | nindent 4 }}
+spec:
+  schedule: {{ quote $backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        metadata:
+          labels: {{- include "plimsoll.labels" . | nindent 12 }}
+        spec:
+          {{- include "plimsoll.pod" . | nindent 10 }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "plimsoll.container" . | nindent 14 }}
+              args: [backup, {{ quote $backup.destination }}, --keep, {{ int $backup.keep | quote }}]
+              # Always the same pod, so that backups are incremental.
+              env: {{- include "plimsoll.clientEnv" (list . "backup") | nindent 16 }}
+              {{- with $backup.bucketSecret }}
+              envFrom:
+                - secretRef:
+                    name: {{ quote . }}
+              {{- end }}
+              resources:
+                requests: {cpu: 100m, memory: 128Mi}
+              volumeMounts:
+                - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
+                {{- if $backup.claim }}
+                - {name: backups, mountPath: /backups}
+                {{- end }}
+          volumes:
+            {{- include "plimsoll.tlsVolume" . | nindent 12 }}
+            {{- with $backup.claim }}
+            - name: backups
+              persistentVolumeClaim:
+                claimName: {{ quote . }}
+            {{- end }}
+{{- end }}

@@ -1,0 +1,41 @@
+{{- /* A restored cluster has a ledger. */}}
+{{- if not .Values.restore.source }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "plimsoll.name" . }}-ledger
+  labels: {{- include "plimsoll.labels" . | nindent 4 }}
+  annotations:
+    # Also after an upgrade, which completes an installation that has timed out.
+    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 2
+  activeDeadlineSeconds: 1800
+  template:
+    metadata:
+      labels: {{- include "plimsoll.labels" . | nindent 8 }}
+    spec:
+      {{- include "plimsoll.pod" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: ledger
+          {{- include "plimsoll.container" . | nindent 10 }}
+          command: [tini, --, sh, -c]
+          args:
+            - |
+              while true; do
+                  plimsoll ledger init
+                  case $? in
+                      0 | 4) exit 0 ;;  # formed, now or earlier
+                      2) exit 2 ;;      # a wrong API token
+                  esac
+                  sleep 2
+              done
+          env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          volumeMounts:
+            - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
+      volumes: {{- include "plimsoll.tlsVolume" . | nindent 8 }}
+{{- end }}

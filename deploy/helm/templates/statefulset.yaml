@@ -1,0 +1,165 @@
+{{- $name := include "plimsoll.name" . }}
+{{- $seeds := list }}
+{{- range until 3 }}{{ $seeds = append $seeds (printf "%s:7172" (include "plimsoll.host" (list $ .))) }}{{ end }}
+{{- $restore := .Values.restore }}
+{{- /* A folder in the volume: its root belongs to root, may be open to all users, and may contain lost+found. */}}
+{{- $dataDir := "/var/lib/plimsoll/data" -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "plimsoll.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-peers
+  # Nodes wait for each other when they start. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  # /readyz does not wait for the ledger: give a voter time to catch up before the next one stops.
+  minReadySeconds: 15
+  selector:
+    matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "plimsoll.nodeLabels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ sha256sum .Values.config | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      {{- include "plimsoll.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: 70
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ .Values.zoneSpread }}
+          labelSelector:
+            matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 14 }}
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 14 }}
+      {{- if $restore.source }}
+      initContainers:
+        - name: restore
+          {{- include "plimsoll.container" . | nindent 10 }}
+          command: [tini, --, sh, -c]
+          args:
+            - |
+              {{- .Files.Get "restore.sh" | trim | nindent 14 }}
+          env:
+            {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: OTHER_SEEDS
+              value: https://{{ include "plimsoll.host" (list . 1) }}:7171,https://{{ include "plimsoll.host" (list . 2) }}:7171
+            - name: SOURCE
+              value: {{ quote $restore.source }}
+            - name: BACKUP
+              value: {{ quote $restore.backup }}
+            - name: PLIMSOLL_DATA_DIR
+              value: {{ $dataDir }}
+          {{- with $restore.bucketSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ quote . }}
+          {{- end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/plimsoll}
+            - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
+            {{- if $restore.claim }}
+            - {name: backups, mountPath: /backups, readOnly: true}
+            {{- end }}
+      {{- end }}
+      containers:
+        - name: plimsoll
+          {{- include "plimsoll.container" . | nindent 10 }}
+          args: [serve, --config, /etc/plimsoll/config/plimsoll.toml]
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: PLIMSOLL_DATA_DIR
+              value: {{ $dataDir }}
+            - name: PLIMSOLL_LISTEN
+              value: 0.0.0.0:7171
+            - name: PLIMSOLL_PEER_LISTEN
+              value: 0.0.0.0:7172
+            - name: PLIMSOLL_ADVERTISE
+              value: $(POD_NAME).{{ $name }}-peers.{{ .Release.Namespace }}.svc:7172
+            # Always three, so that a change of `replicas` restarts no pod.
+            - name: PLIMSOLL_SEED
+              value: {{ join "," $seeds }}
+            - name: PLIMSOLL_TLS
+              value: /etc/plimsoll/tls
+            - name: PLIMSOLL_HTTPS_CERT
+              value: /etc/plimsoll/tls/node.pem
+            - name: PLIMSOLL_HTTPS_KEY
+              value: /etc/plimsoll/tls/node.key
+            - name: PLIMSOLL_TOKENS
+              valueFrom:
+                secretKeyRef:
+                  name: {{ quote .Values.tokensSecret }}
+                  key: tokens
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: https, containerPort: 7171}
+            - {name: peers, containerPort: 7172}
+          startupProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/plimsoll}
+            - {name: config, mountPath: /etc/plimsoll/config, readOnly: true}
+            - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
+            {{- if .Values.filesSecret }}
+            - {name: files, mountPath: /etc/plimsoll/files, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ $name }}
+        {{- include "plimsoll.tlsVolume" . | nindent 8 }}
+              - key: {{ if .Values.tls.secret }}node.pem{{ else }}tls.crt{{ end }}
+                path: node.pem
+              - key: {{ if .Values.tls.secret }}node.key{{ else }}tls.key{{ end }}
+                path: node.key
+        {{- with .Values.filesSecret }}
+        - name: files
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+        {{- end }}
+        {{- if and $restore.source $restore.claim }}
+        - name: backups
+          persistentVolumeClaim:
+            claimName: {{ quote $restore.claim }}
+            readOnly: true
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.storage.size }}
