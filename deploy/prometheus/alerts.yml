@@ -5,6 +5,16 @@
 groups:
   - name: plimsoll
     rules:
+      # The second half leaves out the jobs of other programs.
+      - alert: PlimsollNodeDown
+        expr: up == 0 and on (job) last_over_time(plimsoll_build_info[7d])
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          section: docs/troubleshooting.md#plimsollnodedown
+
       - alert: PlimsollServerErrors
         expr: >-
           sum by (job, instance) (rate(plimsoll_http_requests_total{status="5xx",route!="/readyz"}[5m]))
@@ -123,6 +133,15 @@ groups:
         annotations:
           summary: "{{ $value }} event streams are open on {{ $labels.instance }}, near the limit"
           section: docs/troubleshooting.md#plimsolleventstreamsnearbound
+
+      - alert: PlimsollBackupOld
+        expr: count by (job) (plimsoll_backup_age_seconds) unless count by (job) (plimsoll_backup_age_seconds < 26 * 3600)
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "No node of {{ $labels.job }} has been backed up for over a day"
+          section: docs/troubleshooting.md#plimsollbackupold
 
       - alert: PlimsollConflicts
         expr: increase(plimsoll_conflicts_total[1h]) > 0

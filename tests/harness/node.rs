@@ -23,6 +23,9 @@ pub const OTHER_TOKEN: &str = "other-everything";
 /// A token of `acme` that may only read.
 pub const READ_TOKEN: &str = "acme-read";
 
+/// A token that may only read backups.
+pub const BACKUP_TOKEN: &str = "acme-backup";
+
 /// How long an answer may take, where nothing else is said.
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -153,7 +156,9 @@ impl Start {
     pub fn on(data: &Path) -> Self {
         let mut command = Command::new(binary());
         command.args(["serve", "--data-dir"]).arg(data);
-        let tokens = format!("acme:{TOKEN}:read+write+admin,acme:{READ_TOKEN}:read,other:{OTHER_TOKEN}");
+        let tokens = format!(
+            "acme:{TOKEN}:read+write+admin,acme:{READ_TOKEN}:read,other:{OTHER_TOKEN},acme:{BACKUP_TOKEN}:backup"
+        );
         command.env("PLIMSOLL_TOKENS", tokens);
         // No balancer is to be told.
         command.env("PLIMSOLL_DRAIN_S", "0");

@@ -28,7 +28,8 @@ pub struct Trunk {
 }
 
 /// An address of loopback that no other test has, so that a node can come back on its ports.
-fn own_host() -> String {
+#[must_use]
+pub fn own_host() -> String {
     static NEXT: AtomicU8 = AtomicU8::new(1);
     let [_, _, high, low] = std::process::id().to_be_bytes();
     format!("127.{}.{low}.{}", high | 128, NEXT.fetch_add(1, Ordering::Relaxed))

@@ -4,10 +4,11 @@
 
 mod access;
 mod archives;
+mod backup;
 mod bucket;
-mod ci;
 mod circles;
 mod cli;
+mod client_program;
 mod contract;
 mod crash;
 mod damage;

@@ -13,6 +13,7 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use plimsoll_client::{Client, ConfigError, RetryPolicy};
 
+use crate::backup::{BackupArguments, RestoreArguments};
 use crate::bench::BenchArguments;
 use crate::dev::DevArguments;
 use crate::exit;
@@ -158,6 +159,26 @@ Examples:
     /// Create and inspect the certificates for TLS between nodes
     #[command(subcommand)]
     Tls(TlsCommand),
+    /// Back up a running node: statuses, ledger and files of all tenants
+    ///
+    /// Any node has all data of its cluster. The API token needs the scope backup. In a folder or a bucket, only what is new is written,
+    /// and old backups are removed. Everything that is written is read back and checked.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll backup /var/backups/plimsoll
+  $ plimsoll backup plimsoll.tar
+  $ AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… plimsoll backup s3://backups/plimsoll --keep 30")]
+    Backup(BackupArguments),
+    /// Restore a backup into an empty data directory
+    ///
+    /// The directory becomes that of a single node, or of the first node of a new cluster, whose other nodes start empty. A node of a
+    /// cluster that still runs needs no backup: start it with an empty data directory.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll restore s3://backups/plimsoll --data-dir /var/lib/plimsoll
+  $ plimsoll restore /var/backups/plimsoll --list
+  $ plimsoll restore plimsoll.tar --check --compare http://tokyo.example:7171")]
+    Restore(RestoreArguments),
     /// Upgrade a data directory to the storage format of this version
     ///
     /// Stop the node first. A migration that is interrupted changes nothing, and one that is repeated has no effect.

@@ -36,7 +36,7 @@ use crate::dev;
 use crate::failure::Failure;
 use crate::import;
 use crate::printer::{Notices, Printer};
-use crate::{export, migrate, serve, tls};
+use crate::{backup, export, migrate, serve, tls};
 
 /// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
 /// come back a minute.
@@ -58,6 +58,8 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Man { folder } => manual_pages(folder, printer),
         Command::Serve(arguments) => serve::serve(arguments, printer),
         Command::Dev(arguments) => dev::dev(arguments, printer),
+        Command::Backup(arguments) => backup::backup(arguments, global, printer),
+        Command::Restore(arguments) => backup::restore(arguments, global, printer),
         Command::Migrate(arguments) => migrate::migrate(arguments, printer),
         Command::Export(arguments) => export::export(arguments, printer),
         Command::Tls(command) => tls::tls(command, printer),

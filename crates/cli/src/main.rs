@@ -4,6 +4,7 @@
 //! script can act on.
 
 mod arguments;
+mod backup;
 mod bench;
 mod commands;
 mod descriptors;

@@ -226,6 +226,7 @@ async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Res
     let engine = environment.directory.as_ref().map_or("none", |directory| directory.kind().name());
     let validation = ValidationSetup::real(config).await?;
     let node = Node::start_with(NodeOptions { legacy, ..config.node_options() }, environment, validation).await?;
+    node.hand_out_program();
     if node.peer_address().is_some() {
         members_file::remove(&config.data_dir);
     }

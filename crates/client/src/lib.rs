@@ -41,6 +41,7 @@
 
 mod attempt_order;
 mod attempts;
+mod backup;
 mod batch;
 mod builder;
 mod call;
@@ -69,6 +70,7 @@ mod uploads;
 mod validation;
 mod whereabouts;
 
+pub use backup::BackupPage;
 pub use batch::{BATCH_LINES_MAX, BatchFailure};
 pub use builder::Builder;
 pub use call::Client;

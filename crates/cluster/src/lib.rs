@@ -26,6 +26,8 @@ pub mod status;
 
 pub use members::roster::Liveness;
 
+pub use members::cluster_id::found_cluster;
+
 /// Moved.
 #[deprecated(note = "is in `projection::acknowledging`")]
 pub mod acknowledging {

@@ -18,7 +18,7 @@ use crate::context::seeds::Seeds;
 use crate::context::{Acks, Context};
 use crate::counters::Counters;
 use crate::error::ClusterError;
-use crate::members::cluster_id::ClusterIdentity;
+use crate::members::cluster_id::{self, ClusterIdentity};
 use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
 use crate::members::roster::Roster;
@@ -98,8 +98,8 @@ fn kept(projections: &Projections, options: &ClusterOptions) -> Result<Kept, Clu
         return Ok(Kept {
             cluster: told.clone(),
             generation: 0,
-            // A node that has data and no roster has served on its own.
-            joined: projections.fingerprint()?.count > 0,
+            // A node that has data and no roster has served on its own. One that has only an id was restored from a backup.
+            joined: projections.fingerprint()?.count > 0 || projections.note(cluster_id::NOTE)?.is_some(),
             roster: options.legacy.clone(),
             has_left: false,
         });

@@ -28,6 +28,8 @@ pub const SECRET_BYTES_MAX: usize = 256;
 /// A secret of fewer bytes can be guessed, even one that is random.
 const SECRET_BYTES_SAFE: usize = 16;
 
+const BACKUP: &str = "backup";
+
 /// A permission that a request needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
@@ -66,6 +68,9 @@ impl Scopes {
     /// The default: to read and to write.
     pub const READ_WRITE: Self = Self(Scope::Read.bit() | Scope::Write.bit());
 
+    /// The scope `backup`: to read the data of all tenants. It is no [`Scope`], as it is not about the token's own tenant.
+    const BACKUP: u8 = 8;
+
     /// Whether a scope is among them.
     #[must_use]
     pub const fn contains(self, scope: Scope) -> bool {
@@ -76,7 +81,7 @@ impl Scopes {
 impl fmt::Debug for Scopes {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = Scope::ALL.into_iter().filter(|scope| self.contains(*scope)).map(Scope::name);
-        formatter.debug_set().entries(names).finish()
+        formatter.debug_set().entries(names.chain((self.0 & Self::BACKUP != 0).then_some(BACKUP))).finish()
     }
 }
 
@@ -87,8 +92,8 @@ impl FromStr for Scopes {
     fn from_str(text: &str) -> Result<Self, TokenRule> {
         let mut bits = 0;
         for name in text.split('+') {
-            let scope = Scope::ALL.into_iter().find(|scope| scope.name() == name).ok_or(TokenRule::Scopes)?;
-            bits |= scope.bit();
+            let scope = Scope::ALL.into_iter().find(|scope| scope.name() == name).map(Scope::bit);
+            bits |= scope.or((name == BACKUP).then_some(Self::BACKUP)).ok_or(TokenRule::Scopes)?;
         }
         Ok(Self(bits))
     }
@@ -110,7 +115,7 @@ pub enum TokenRule {
     #[error("its name {0}")]
     Name(TextRule),
     /// A scope is unknown.
-    #[error("its scopes must be read, write or admin, joined by +")]
+    #[error("its scopes must be read, write, admin or backup, joined by +")]
     Scopes,
 }
 
@@ -304,23 +309,34 @@ impl Access {
         self.token(headers, scope).map(|token| (token.tenant.clone(), token.actor.clone()))
     }
 
+    /// Authorizes a request that any token may make.
+    pub(crate) fn authenticate(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        self.known_token(headers).map(|token| Caller::with_token(&token.tenant))
+    }
+
+    /// Authorizes a request that reads the data of all tenants.
+    pub(crate) fn authorize_backup(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        let is_allowed = self.known_token(headers)?.scopes.0 & Scopes::BACKUP != 0;
+        if is_allowed { Ok(()) } else { Err(forbidden(BACKUP)) }
+    }
+
     fn token(&self, headers: &HeaderMap, scope: Scope) -> Result<&BearerToken, ApiError> {
+        let token = self.known_token(headers)?;
+        if token.scopes.contains(scope) { Ok(token) } else { Err(forbidden(scope.name())) }
+    }
+
+    fn known_token(&self, headers: &HeaderMap) -> Result<&BearerToken, ApiError> {
         let Some(authorization) = headers.get(header::AUTHORIZATION) else {
-            let guest = self.guest.as_ref().filter(|guest| guest.scopes.contains(scope));
             let detail = "send a token: Authorization: Bearer <token>";
-            return guest.ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
+            return self.guest.as_ref().ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
         };
         let Some(secret) = bearer(authorization) else {
             let detail = "the header Authorization must be: Bearer <token>";
             return Err(unauthenticated(detail, "Bearer realm=\"plimsoll\", error=\"invalid_request\""));
         };
-        let token = self.find(secret).ok_or_else(|| {
+        self.find(secret).ok_or_else(|| {
             unauthenticated("this node does not know the token", "Bearer realm=\"plimsoll\", error=\"invalid_token\"")
-        })?;
-        if !token.scopes.contains(scope) {
-            return Err(forbidden(scope));
-        }
-        Ok(token)
+        })
     }
 
     /// Compares with every token, whether or not one was found already.
@@ -349,14 +365,10 @@ fn unauthenticated(detail: &'static str, challenge: &'static str) -> ApiError {
     ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge))
 }
 
-fn forbidden(scope: Scope) -> ApiError {
-    let challenge = HeaderValue::from_static(match scope {
-        Scope::Read => "Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"read\"",
-        Scope::Write => "Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"write\"",
-        Scope::Admin => "Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"admin\"",
-    });
-    ApiError::new(Kind::Forbidden, format!("the token lacks the scope `{}`", scope.name()))
-        .header(header::WWW_AUTHENTICATE, challenge)
+fn forbidden(scope: &'static str) -> ApiError {
+    let challenge = format!("Bearer realm=\"plimsoll\", error=\"insufficient_scope\", scope=\"{scope}\"");
+    ApiError::new(Kind::Forbidden, format!("the token lacks the scope `{scope}`"))
+        .header(header::WWW_AUTHENTICATE, HeaderValue::try_from(challenge).expect("the names of scopes are ASCII"))
 }
 
 #[cfg(test)]

@@ -123,6 +123,7 @@ impl Environment {
     /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
+        crate::restore::refuse_unfinished(&config.data_dir)?;
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
         let listener = listen(config.listen).await?;
         let https = match (&config.https_cert, &config.https_key) {

@@ -7,6 +7,7 @@
 //! - [`https`]: TLS for clients.
 //! - [`migration`]: brings a data directory to the current format.
 //! - [`node`]: starts and stops a node.
+//! - [`restore`]: fills a data directory from a backup.
 //! - [`tls`]: mutual TLS between nodes.
 //! - [`validation`]: validates the heads of branches.
 //!
@@ -25,14 +26,17 @@ pub mod github;
 mod grpc;
 mod http;
 pub mod https;
+mod last_backup;
 pub mod members_file;
 mod metrics;
 pub mod migration;
 pub mod node;
 mod node_options;
+mod own_program;
 pub mod packages;
 mod rate_limits;
 mod remote_server;
+pub mod restore;
 mod running_node;
 pub mod shared_storage;
 mod tasks;

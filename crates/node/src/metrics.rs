@@ -259,6 +259,11 @@ impl Metrics {
         gauge(text, "plimsoll_where_index_lag_facts", help).value(facts);
     }
 
+    pub(crate) fn render_backup_age(text: &mut String, age: Option<Duration>) {
+        let help = "Age of the last verified backup that was read from this node; NaN if there was none.";
+        gauge(text, "plimsoll_backup_age_seconds", help).value(or_nan(age.map(|age| age.as_secs())));
+    }
+
     /// Appends the metrics of validation queues, their webhooks, and the gRPC API.
     pub(crate) async fn render_validation(&self, text: &mut String, queues: &Queues) {
         validation::render_queues(queues, text).await;

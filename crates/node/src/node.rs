@@ -109,6 +109,7 @@ impl Node {
             grpc_addr: grpc.as_ref().map(|grpc| grpc.local_addr),
             format: projections.format(),
             draining: Arc::clone(&server.app.draining),
+            program: Arc::clone(&server.app.requests.program),
             https: environment.https,
             stop,
             server: ServerTask::spawn(serve(environment.listener, server, grpc, options.connections_max)),

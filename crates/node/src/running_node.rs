@@ -1,8 +1,8 @@
 //! A node that serves, until it ends or is stopped.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use crate::error::StopError;
 use crate::https::Https;
+use crate::own_program::OwnProgram;
 use crate::tasks::background::Background;
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::LedgerTasks;
@@ -28,6 +29,7 @@ pub struct RunningNode {
     pub(crate) identity: StoredIdentity,
     pub(crate) format: Format,
     pub(crate) draining: Arc<AtomicBool>,
+    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
     pub(crate) https: Option<Arc<Https>>,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
@@ -61,6 +63,14 @@ impl RunningNode {
     #[must_use]
     pub const fn grpc_addr(&self) -> Option<SocketAddr> {
         self.grpc_addr
+    }
+
+    /// Hands out the program of this process at `GET /client`. A program that only embeds a node would not call this.
+    pub fn hand_out_program(&self) {
+        match OwnProgram::open() {
+            Ok(program) => drop(self.program.set(Arc::new(program))),
+            Err(error) => tracing::warn!(%error, "cannot open the node's own program, so GET /client will answer 404"),
+        }
     }
 
     /// The node.

@@ -20,7 +20,7 @@ use object_store::client::{
 };
 use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
-use plimsoll_cluster::net::Connector;
+use plimsoll_cluster::net::{Connector, Tcp};
 use plimsoll_dial::https::Https;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
@@ -151,6 +151,19 @@ impl BucketOptions {
         }
         Ok(Some(Arc::new(storage.build().map_err(|error| error.to_string())?)))
     }
+}
+
+/// Opens a bucket for a program on this machine. The arguments are those of the settings `bucket`, `bucket_region` and `bucket_key`. Returns
+/// the storage, and the folder in it.
+///
+/// # Errors
+/// What is wrong with an argument, or with the authorities of this machine.
+pub fn open_bucket(address: &str, region: &str, key: &str) -> Result<(Arc<dyn ObjectStore>, Path), String> {
+    let mut options = BucketOptions::default();
+    options.set_address(address).map_err(|rule| format!("the address {rule}"))?;
+    options.set_region(region).map_err(|rule| format!("the region {rule}"))?;
+    options.set_key(key).map_err(|rule| format!("the key {rule}"))?;
+    Ok((options.open(Arc::new(Tcp))?.ok_or("the address is empty")?, options.folder()))
 }
 
 /// The secret of a key, and the session token after it. A secret may have colons, too.

@@ -291,7 +291,8 @@ impl Directory {
     }
 }
 
-fn lock(path: &Path) -> Result<File, DirectoryError> {
+/// Keeps other processes out of a data directory, until the file is closed.
+pub fn lock(path: &Path) -> Result<File, DirectoryError> {
     let path_of_lock = path.join("LOCK");
     let io_error = |source| DirectoryError::Io { path: path_of_lock.clone(), source };
     let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&path_of_lock).map_err(io_error)?;

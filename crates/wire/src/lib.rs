@@ -4,6 +4,7 @@
 //! not, as disks, peers and clients have its bytes. Conversions between the two are written by hand and are total in one direction,
 //! fallible in the other: input is parsed.
 //!
+//! - [`backup`]: what a backup consists of.
 //! - [`canonical`]: values that have one form in bytes.
 //! - [`manifest`]: what is in a package, as canonical bytes.
 //! - [`http`]: JSON of the HTTP API.
@@ -11,6 +12,7 @@
 //! - [`problem`]: problem documents (RFC 9457), the one form of every error of the HTTP API.
 //! - [`record`]: values a store keeps on its disk.
 
+pub mod backup;
 pub mod canonical;
 pub mod http;
 pub mod manifest;

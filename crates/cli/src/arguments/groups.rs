@@ -17,7 +17,7 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),
     ("Validation", &["validation"]),
-    ("Run a node", &["serve", "tls", "migrate", "export"]),
+    ("Run a node", &["serve", "tls", "backup", "restore", "migrate", "export"]),
     ("Cluster", &["status", "members", "leave", "forget", "ledger", "events"]),
     ("More", &["bench", "completions", "man"]),
 ];

@@ -110,7 +110,7 @@ pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure
     let started = async {
         Node::start_with(options, Environment::real(&config).await?, ValidationSetup::real(&config).await?).await
     };
-    started.await.map_err(|error| failure(&error))
+    started.await.inspect(RunningNode::hand_out_program).map_err(|error| failure(&error))
 }
 
 fn region(place: usize) -> String {

@@ -17,9 +17,10 @@ use std::sync::Mutex;
 
 use http::HeaderMap;
 use plimsoll_domain::id::ClusterId;
+use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::v1::decode_cluster_id;
+use plimsoll_wire::peer::v1::{decode_cluster_id, encode_cluster_id};
 use tokio::sync::watch;
 
 use crate::error::ClusterError;
@@ -97,6 +98,12 @@ pub(crate) fn common(caller: Claim, called: Claim, is_open: bool) -> Option<Clus
         (true, false) => (caller.calls_seed && is_open).then_some(caller.id),
         (false, _) => caller.calls_seed.then(|| caller.join(called)),
     }
+}
+
+/// Commits a store that no node has run on to a new cluster id, so that its node joins no cluster that is among its seeds.
+pub async fn found_cluster(projections: &Projections) -> Result<(), WriteError> {
+    let id = ClusterId::new(projections.identity().incarnation);
+    projections.set_notes(vec![(NOTE, encode_cluster_id(id))]).await
 }
 
 /// This node's current claim. All its connections read and update it.

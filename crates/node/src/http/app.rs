@@ -1,7 +1,7 @@
 //! The state that all handlers share.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::HeaderMap;
@@ -26,6 +26,7 @@ use crate::access::{Access, Caller, Scope};
 use crate::file_quota::FileQuota;
 use crate::github::GithubOptions;
 use crate::metrics::Metrics;
+use crate::own_program::OwnProgram;
 use crate::packages::PackageOptions;
 use crate::rate_limits::RateLimits;
 use crate::validation::queues::Queues;
@@ -75,7 +76,7 @@ pub(crate) struct Inner {
     pub(crate) requests: RequestState,
 }
 
-/// State that only the handlers of requests change. It is empty at the start.
+/// State that only the handlers of requests use. It is empty at the start.
 #[derive(Default)]
 pub(crate) struct RequestState {
     pub(super) limits: ConcurrencyLimits,
@@ -85,6 +86,8 @@ pub(crate) struct RequestState {
     pub(super) upload_leases: UploadLeases,
     pub(super) upload_joins: UploadJoins,
     pub(super) file_quota: Arc<FileQuota>,
+    /// Set by the owner of the node, if its program is the command line.
+    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
 }
 
 impl std::ops::Deref for App {

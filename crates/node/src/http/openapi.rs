@@ -55,6 +55,9 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
         (name = "environments", description = "Which package or commit runs where, and what ran before."),
         (name = "events", description = "The events of the ledger."),
         (name = "cluster", description = "The nodes and their state. These requests need an API token with the scope `admin`."),
+        (name = "client", description = "The command line, for CI jobs."),
+        (name = "backup", description = "What `plimsoll backup` reads: the data of all tenants. These requests need an API token with the \
+            scope `backup`."),
         (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),
     ),
     components(schemas(Problem, PostTransition, BatchLine, Change, TokenAndTime)),

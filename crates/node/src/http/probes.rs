@@ -18,6 +18,7 @@ use utoipa_axum::routes;
 use super::app::App;
 use super::error::kind_of;
 use crate::http::response::json;
+use crate::last_backup;
 use crate::metrics::Metrics;
 
 /// The media type of Prometheus' text format.
@@ -159,6 +160,10 @@ async fn metrics(State(app): State<App>) -> Response {
     let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
     Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
     Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
+    Metrics::render_backup_age(
+        &mut text,
+        last_backup::read(&app.projections).map(|time| (app.wall_clock)().since(time)),
+    );
     app.metrics.render_validation(&mut text, &app.queues).await;
     ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response()
 }

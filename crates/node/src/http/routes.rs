@@ -7,6 +7,7 @@ mod accepted_write;
 mod activity;
 mod batch;
 mod changes;
+mod client_program;
 mod cluster;
 mod conflicts;
 mod cursor;
@@ -54,6 +55,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(explanation::get_explanation))
         .routes(routes!(activity::list_activity))
         .routes(routes!(nodes::list_nodes))
+        .routes(routes!(client_program::get_client))
         .routes(routes!(cluster::get_cluster))
         .routes(routes!(cluster::post_leave))
         .routes(routes!(cluster::delete_member))

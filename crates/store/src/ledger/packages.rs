@@ -170,7 +170,7 @@ impl Ledger {
     }
 
     /// A page of blobs, ordered by digest.
-    fn blobs(&self, tenant: &TenantId, after: Option<&Digest>, limit: usize) -> Result<Vec<Blob>, LedgerError> {
+    pub fn blobs(&self, tenant: &TenantId, after: Option<&Digest>, limit: usize) -> Result<Vec<Blob>, LedgerError> {
         let after = after.map(|after| layout::row(tenant, &Key::Blob(*after)));
         let range = KeyRange::prefix_after(&layout::blobs(tenant), after);
         let rows = self.engine().scan(Table::LedgerState, range, Direction::Forward).take(limit);

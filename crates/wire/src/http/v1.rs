@@ -3,6 +3,7 @@
 //! Field rules (lengths, characters, ranges) belong to `domain` and are checked when a [`PostTransition`] becomes a
 //! [`Transition`](plimsoll_domain::projection::Transition); the types here fix names, shapes and what is unknown.
 
+mod backup;
 mod directives;
 mod environments;
 mod ledger;
@@ -19,6 +20,7 @@ use plimsoll_domain::projection::{Draft, RefDraft, RefKey, Resolution};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
     DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,

@@ -8,9 +8,10 @@
 //! - [`environments`]: what runs where. [`whereabouts`]: how far a change has come.
 //! - [`events`]: what has happened; [`event_origin`]: by whom, and where.
 //! - [`form`]: forms with a file.
-//! - [`administration`]: forms, recovers and verifies the ledger.
+//! - [`administration`]: forms, recovers and verifies the ledger. [`backup`]: reads all data of the node.
 
 mod administration;
+mod backup;
 mod comparison;
 mod directive_tree;
 pub(super) mod directives;
@@ -104,6 +105,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(administration::post_recovery))
         .routes(routes!(administration::get_verification))
         .merge(validation::router())
+        .merge(backup::router())
 }
 
 /// This node's part in the ledger.

@@ -48,6 +48,9 @@ problems! {
     OfCluster: NoSuchRoute, MethodNotAllowed;
     OfLeaving: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, UnderReplicated;
     OfForgetting: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, InvalidField;
+    OfClientProgram: MethodNotAllowed, NotFound;
+    OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority;
+    OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull;
     OfListing: MethodNotAllowed;
     OfChanges: MethodNotAllowed, PositionGone;
     OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField;

@@ -1,0 +1,63 @@
+//! Backups in a bucket of S3, or of a compatible server. The variables are those of the command line of AWS.
+
+use std::env;
+use std::sync::Arc;
+
+use anyhow::Result;
+use bytes::Bytes;
+use futures_util::TryStreamExt as _;
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use plimsoll_node::shared_storage::open_bucket;
+
+use crate::failure::Failure;
+
+pub(super) struct Bucket {
+    store: Arc<dyn ObjectStore>,
+    folder: Path,
+}
+
+impl Bucket {
+    /// `name` is that of the bucket, and the folder in it.
+    pub(super) fn open(name: &str) -> Result<Self, Failure> {
+        let variable =
+            |name: &str| env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty());
+        let refused = |rule: &str| Failure::Config { detail: format!("cannot use s3://{name}: {rule}") };
+        let (id, secret) = variable("AWS_ACCESS_KEY_ID")
+            .zip(variable("AWS_SECRET_ACCESS_KEY"))
+            .ok_or_else(|| refused("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"))?;
+        let key =
+            [Some(id), Some(secret), variable("AWS_SESSION_TOKEN")].into_iter().flatten().collect::<Vec<_>>().join(":");
+        let region =
+            variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION")).unwrap_or_else(|| "us-east-1".to_owned());
+        let server = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
+        let server = server.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
+        let (store, folder) = open_bucket(&format!("{}/{name}", server.trim_end_matches('/')), &region, &key)
+            .map_err(|rule| refused(&rule))?;
+        Ok(Self { store, folder })
+    }
+
+    pub(super) async fn list(&self, folder: &str) -> Result<Vec<String>> {
+        let names = self
+            .store
+            .list(Some(&self.path(folder)))
+            .map_ok(|object| object.location.filename().unwrap_or_default().to_owned());
+        Ok(names.try_collect().await?)
+    }
+
+    pub(super) async fn get(&self, name: &str) -> Result<Bytes> {
+        Ok(self.store.get(&self.path(name)).await?.bytes().await?)
+    }
+
+    pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<()> {
+        Ok(self.store.put(&self.path(name), bytes.into()).await.map(drop)?)
+    }
+
+    pub(super) async fn delete(&self, name: &str) -> Result<()> {
+        Ok(self.store.delete(&self.path(name)).await?)
+    }
+
+    fn path(&self, name: &str) -> Path {
+        self.folder.parts().chain(name.split('/').map(Into::into)).collect()
+    }
+}

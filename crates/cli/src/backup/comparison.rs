@@ -1,0 +1,70 @@
+//! Tells what nodes that are still running have, and a backup lacks.
+
+use plimsoll_client::RetryPolicy;
+use plimsoll_client::wire::http::v1::BackupPoint;
+use serde_json::json;
+
+use crate::arguments::Global;
+use crate::failure::Failure;
+use crate::printer::Printer;
+
+/// A node that does not answer is named. If none of them answers, that is a failure.
+pub(super) async fn print(
+    saved: &BackupPoint,
+    urls: &[String],
+    global: &Global,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut failures = Vec::new();
+    for url in urls {
+        let client =
+            Global { url: vec![url.clone()], ..global.clone() }.client(RetryPolicy::never(), printer.notices())?;
+        match client.backup_point().await {
+            Ok(running) => {
+                let newer = newer(saved, &running);
+                printer.answer(&json!({"url": url, "newer": newer}), || match &newer[..] {
+                    [] => format!("{url} has nothing that the backup lacks"),
+                    newer => format!("{url} has {}", newer.join("; ")),
+                })?;
+            }
+            Err(error) => {
+                let cause = error.cause().to_string();
+                printer
+                    .answer(&json!({"url": url, "error": cause}), || format!("{url} cannot be compared: {cause}"))?;
+                failures.push(error);
+            }
+        }
+    }
+    match failures.pop() {
+        Some(error) if failures.len() + 1 == urls.len() => {
+            Err(Failure::request("compare any node with the backup")(error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Counts and hashes are compared, so the number of transitions is the least that the backup lacks.
+fn newer(saved: &BackupPoint, running: &BackupPoint) -> Vec<String> {
+    let mut newer = Vec::new();
+    match running.facts.checked_sub(saved.facts) {
+        _ if running.facts_digest == saved.facts_digest || running.facts == 0 => {}
+        Some(more @ 1..) => newer.push(format!("newer transitions: {more}")),
+        _ => newer.push(format!("other transitions: {}, where the backup has {}", running.facts, saved.facts)),
+    }
+    for tenant in &running.tenants {
+        let (name, known) = (&tenant.name, saved.tenants.iter().find(|known| known.name == tenant.name));
+        let events = known.map_or(0, |known| known.events);
+        if known.is_some_and(|known| known.events_digest == tenant.events_digest) {
+            continue;
+        }
+        if running.ledger != saved.ledger && known.is_some() {
+            newer.push(format!(
+                "another ledger, with other events of {name}: {}, where the backup has {events}",
+                tenant.events
+            ));
+        } else if tenant.events > events {
+            newer.push(format!("newer events of {name}: {}", tenant.events - events));
+        }
+    }
+    newer
+}

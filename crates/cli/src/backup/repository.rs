@@ -1,0 +1,109 @@
+//! The backups in one place: `backups/<time>-<hash>.json` are their manifests, and `objects/<hash>` the objects that they share.
+//!
+//! A manifest is written after its objects and deleted before them, so every backup that is listed is whole.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use bytes::Bytes;
+use plimsoll_client::Digest;
+use plimsoll_client::wire::backup::{FORMAT, Manifest, SavedFile};
+use plimsoll_client::wire::http::v1::BackupPoint;
+
+use super::storage::Storage;
+
+const MANIFESTS: &str = "backups";
+const OBJECTS: &str = "objects";
+
+/// How many objects are in flight. Each has a few megabytes at most.
+pub(super) const OBJECTS_AT_ONCE: usize = 8;
+
+pub(super) struct Repository(pub(super) Storage);
+
+impl Repository {
+    /// The names of the backups, oldest first.
+    pub(super) async fn names(&self) -> Result<Vec<String>> {
+        let files = self.0.list(MANIFESTS).await?;
+        let is_ours = |name: &&str| name.starts_with(|first: char| first.is_ascii_digit());
+        let names: BTreeSet<&str> =
+            files.iter().filter_map(|file| file.strip_suffix(".json")).filter(is_ours).collect();
+        Ok(names.into_iter().map(str::to_owned).collect())
+    }
+
+    pub(super) async fn manifest(&self, name: &str) -> Result<Manifest> {
+        let bytes = self.0.get(&format!("{MANIFESTS}/{name}.json")).await?;
+        let damaged = || format!("the manifest of the backup {name} is damaged");
+        let value: serde_json::Value = serde_json::from_slice(&bytes).with_context(damaged)?;
+        ensure!(value["format"].as_u64() <= Some(FORMAT.into()), "the backup {name} is of a newer version of plimsoll");
+        let manifest: Manifest = serde_json::from_value(value).with_context(damaged)?;
+        ensure!(name == name_of(&manifest.point, &bytes), damaged());
+        Ok(manifest)
+    }
+
+    /// Returns the name of the backup.
+    pub(super) async fn put_manifest(&self, manifest: &Manifest) -> Result<String> {
+        let bytes = serde_json::to_vec(manifest)?;
+        let name = name_of(&manifest.point, &bytes);
+        self.0.put(&format!("{MANIFESTS}/{name}.json"), bytes.into()).await?;
+        self.manifest(&name).await?;
+        Ok(name)
+    }
+
+    pub(super) async fn delete_manifest(&self, name: &str) -> Result<()> {
+        self.0.delete(&format!("{MANIFESTS}/{name}.json")).await
+    }
+
+    /// The objects that are stored. Other files are left alone.
+    pub(super) async fn objects(&self) -> Result<BTreeSet<Digest>> {
+        Ok(self.0.list(OBJECTS).await?.iter().filter_map(|hash| format!("blake3:{hash}").parse().ok()).collect())
+    }
+
+    /// Reads an object, and checks its hash.
+    pub(super) async fn object(&self, digest: &Digest) -> Result<Bytes> {
+        let bytes = self.0.get(&path_of(digest)).await?;
+        ensure!(Digest::of(&bytes) == *digest, "{} is damaged", path_of(digest));
+        Ok(bytes)
+    }
+
+    /// Writes an object, and reads it back.
+    pub(super) async fn put_object(&self, digest: &Digest, bytes: Bytes) -> Result<()> {
+        self.0.put(&path_of(digest), bytes).await?;
+        self.object(digest).await.map(drop)
+    }
+
+    pub(super) async fn delete_object(&self, digest: &Digest) -> Result<()> {
+        self.0.delete(&path_of(digest)).await
+    }
+
+    /// The files in one of a tenant's lists.
+    pub(super) async fn files(&self, list: &str) -> Result<Vec<SavedFile>> {
+        serde_json::from_slice(&self.object(&digest(list)?).await?).context("a list of files is damaged")
+    }
+
+    /// All objects of a backup.
+    pub(super) async fn objects_of(&self, manifest: &Manifest) -> Result<BTreeSet<Digest>> {
+        let of_tenants = manifest.tenants.iter().flat_map(|tenant| tenant.events.iter().chain(&tenant.files));
+        let mut objects =
+            manifest.facts.iter().chain(of_tenants).map(|name| digest(name)).collect::<Result<BTreeSet<_>>>()?;
+        for list in manifest.tenants.iter().flat_map(|tenant| &tenant.files) {
+            for piece in self.files(list).await?.iter().flat_map(|file| &file.pieces) {
+                objects.insert(digest(piece)?);
+            }
+        }
+        Ok(objects)
+    }
+}
+
+pub(super) fn digest(name: &str) -> Result<Digest> {
+    name.parse().map_err(|_| anyhow!("{name:?} is not the name of an object"))
+}
+
+/// `20261225T220500.123Z-<hash>`: it sorts by time, and finds damage in the manifest.
+fn name_of(point: &BackupPoint, manifest: &[u8]) -> String {
+    let time: String = point.time.chars().take(23).filter(|character| !matches!(character, '-' | ':' | '/')).collect();
+    format!("{time}Z-{:.12}", blake3::hash(manifest).to_hex())
+}
+
+fn path_of(digest: &Digest) -> String {
+    format!("{OBJECTS}/{}", digest.to_string().trim_start_matches("blake3:"))
+}

@@ -1,0 +1,179 @@
+//! Lists, checks and restores the backups of a repository.
+
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow, bail};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use plimsoll_client::wire::backup::{Manifest, SavedFile};
+use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
+use plimsoll_node::EngineKind;
+use plimsoll_node::restore::{Restore, RestoreError};
+use serde_json::{Value, json};
+
+use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
+use super::storage::{Location, Storage};
+use crate::failure::Failure;
+use crate::own_files;
+use crate::printer::Printer;
+
+pub(super) async fn list(source: &Location, printer: &mut Printer) -> Result<(), Failure> {
+    let repository = Repository(Storage::open(source)?);
+    for name in names(&repository, source).await?.iter().rev() {
+        match repository.manifest(name).await {
+            Ok(manifest) => {
+                let (value, text) = describe(name, &manifest);
+                printer.answer(&value, || text)?;
+            }
+            Err(error) => printer.remark(format!("{error:#}")),
+        }
+    }
+    Ok(())
+}
+
+/// One backup of a repository.
+pub(super) struct Backup {
+    repository: Repository,
+    name: String,
+    manifest: Manifest,
+}
+
+impl Backup {
+    /// The backup whose name begins with `wanted`, or else the newest.
+    pub(super) async fn open(source: &Location, wanted: Option<&str>) -> Result<Self, Failure> {
+        let repository = Repository(Storage::open(source)?);
+        let name =
+            names(&repository, source).await?.into_iter().rfind(|name| name.starts_with(wanted.unwrap_or_default()));
+        let name = name.ok_or_else(|| Failure::Missing {
+            detail: format!("{source} has no such backup: --list shows those that it has"),
+        })?;
+        let manifest = repository.manifest(&name).await.context("choose another backup with --list and --backup")?;
+        Ok(Self { repository, name, manifest })
+    }
+
+    pub(super) const fn point(&self) -> &BackupPoint {
+        &self.manifest.point
+    }
+
+    /// Reads every object, and names the first that is damaged or missing.
+    pub(super) async fn check(&self, printer: &mut Printer) -> Result<(), Failure> {
+        let objects = self.repository.objects_of(&self.manifest).await?;
+        let reads =
+            stream::iter(&objects).map(|object| self.repository.object(object)).buffer_unordered(OBJECTS_AT_ONCE);
+        let errors: Vec<_> = reads.filter_map(async |read| read.err()).collect().await;
+        if let Some(first) = errors.first() {
+            let lost = format!("{} of the {} objects of {} are lost", errors.len(), objects.len(), self.name);
+            return Err(anyhow!(
+                "{first:#}; {lost}. `plimsoll backup --full` writes those again that the node still has"
+            )
+            .into());
+        }
+        self.print("checked", printer)
+    }
+
+    pub(super) async fn restore(
+        &self,
+        data_dir: &Path,
+        engine: Option<EngineKind>,
+        skips_damaged: bool,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
+        own_files::keep(data_dir);
+        let restore = Restore::begin(data_dir, engine).map_err(|error| match error {
+            RestoreError::NotEmpty(_) => Failure::Refused { detail: error.to_string() },
+            error => Failure::Config { detail: format!("cannot restore into {}: {error}", data_dir.display()) },
+        })?;
+        let skipped =
+            self.fill(restore, skips_damaged).await.with_context(|| format!("cannot restore {}", self.name))?;
+        for file in skipped {
+            printer.remark(format!("the file {file} is damaged in the backup, and was left out"));
+        }
+        self.print("restored", printer)?;
+        printer.remark(format!("changes after {:.19}Z are not in it", self.point().time));
+        printer.remark("start a node on the data directory: it begins a new cluster, which the others join with empty data directories");
+        Ok(())
+    }
+
+    /// Returns the digests of the files that were skipped.
+    async fn fill(&self, mut restore: Restore, skips_damaged: bool) -> anyhow::Result<Vec<String>> {
+        let mut skipped = Vec::new();
+        let mut facts = self.objects(&self.manifest.facts);
+        while let Some(object) = facts.try_next().await? {
+            restore.add_facts(&object).await?;
+        }
+        for (tenant, saved) in self.point().tenants.iter().zip(&self.manifest.tenants) {
+            let mut events = self.objects(&saved.events);
+            while let Some(object) = events.try_next().await? {
+                restore.add_events(tenant, &object)?;
+            }
+            for list in &saved.files {
+                let files = self.repository.files(list).await?;
+                let copies = stream::iter(&files).map(|file| self.restore_file(&restore, tenant, file, skips_damaged));
+                let copies: Vec<_> = copies.buffer_unordered(OBJECTS_AT_ONCE).try_collect().await?;
+                skipped.extend(copies.into_iter().flatten());
+            }
+        }
+        restore.finish(&self.point().tenants).await?;
+        Ok(skipped)
+    }
+
+    /// Returns the digest of the file if it was skipped.
+    async fn restore_file(
+        &self,
+        restore: &Restore,
+        tenant: &BackupTenant,
+        saved: &SavedFile,
+        skips_damaged: bool,
+    ) -> anyhow::Result<Option<String>> {
+        let mut file = restore.begin_file(tenant)?;
+        for piece in &saved.pieces {
+            match self.repository.object(&digest(piece)?).await {
+                Ok(piece) => file.write(&piece)?,
+                Err(_) if skips_damaged => return Ok(Some(saved.digest.clone())),
+                Err(error) => {
+                    bail!("{error:#}. It is part of a package's file: --skip-damaged-files restores the rest")
+                }
+            }
+        }
+        file.finish(&digest(&saved.digest)?)?;
+        Ok(None)
+    }
+
+    /// Reads ahead, and keeps the order.
+    fn objects(
+        &self,
+        names: &[String],
+    ) -> impl futures_util::TryStream<Ok = bytes::Bytes, Error = anyhow::Error> + Unpin {
+        stream::iter(names).map(async |name| self.repository.object(&digest(name)?).await).buffered(OBJECTS_AT_ONCE)
+    }
+
+    fn print(&self, done: &str, printer: &mut Printer) -> Result<(), Failure> {
+        for file in self.manifest.tenants.iter().flat_map(|tenant| &tenant.missing_files) {
+            printer.remark(format!("the backup lacks the file {file}, which no node could supply"));
+        }
+        let (value, text) = describe(&self.name, &self.manifest);
+        printer.answer(&value, || format!("{done} {text}"))
+    }
+}
+
+async fn names(repository: &Repository, source: &Location) -> Result<Vec<String>, Failure> {
+    let names = repository.names().await.with_context(|| format!("cannot read {source}"))?;
+    if names.is_empty() {
+        return Err(Failure::Missing {
+            detail: format!(
+                "{source} has no complete backup: it is cut off, or is not what `plimsoll backup` was given"
+            ),
+        });
+    }
+    Ok(names)
+}
+
+fn describe(name: &str, Manifest { point, tenants, .. }: &Manifest) -> (Value, String) {
+    let events = point.events();
+    let missing: usize = tenants.iter().map(|tenant| tenant.missing_files.len()).sum();
+    let value = json!({
+        "name": name, "time": point.time, "node_id": point.node_id, "cluster_id": point.cluster_id, "facts": point.facts, "events": events,
+        "missing_files": missing,
+    });
+    let lacks = if missing > 0 { format!(", missing files: {missing}") } else { String::new() };
+    (value, format!("{name} of cluster {} (transitions: {}, events: {events}{lacks})", point.origin(), point.facts))
+}

@@ -1,0 +1,203 @@
+//! Fills an empty data directory from the objects of a backup: see [`plimsoll_wire::backup`].
+//!
+//! The result is the first node of a new cluster, with new ids for itself, its cluster and its ledger. So it cannot vote or stamp in the
+//! name of a node that may still exist, nodes of the old cluster refuse it, and readers of the feeds are told that their positions are gone.
+//!
+//! All is written to a folder within the directory, and moved up at the end. So an interrupted restore leaves no store that looks whole.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::split_mix::SplitMix64;
+use plimsoll_store::StoredIdentity;
+use plimsoll_store::blobs::{Blobs, IncomingBlob};
+use plimsoll_store::directory::{self, Directory, DirectoryError, EngineKind};
+use plimsoll_store::engine::EngineOptions;
+use plimsoll_store::error::WriteError;
+use plimsoll_store::format::FormatError;
+use plimsoll_store::ledger::{LedgerError, LedgerWriter, ReadEvent};
+use plimsoll_store::options::Options;
+use plimsoll_store::projection::Projections;
+use plimsoll_wire::backup::{Truncated, decode_records};
+use plimsoll_wire::http::v1::BackupTenant;
+use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
+use plimsoll_wire::record::v1::decode_fact;
+use thiserror::Error;
+
+use crate::environment::system_time;
+
+/// The folder of a restore that is not complete.
+const UNFINISHED: &str = "restoring";
+
+/// The folders beside that of the engine. They are moved first: the engine's makes the directory a store.
+const FOLDERS: [&str; 2] = ["blobs", "ledger"];
+
+const CACHE_BYTES: u64 = 64 << 20;
+
+/// A restore has failed. The directory has no store, and the restore can be repeated.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RestoreError {
+    /// The directory has data already, and was not changed.
+    #[error("{} already has data: move it away, or give another data directory", .0.display())]
+    NotEmpty(PathBuf),
+    /// The events of this tenant are not those that the node had.
+    #[error("the events of the tenant {0} do not add up to the state that was backed up")]
+    Incomplete(String),
+    /// The directory cannot be opened.
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    /// The new store cannot be opened.
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    /// A fact cannot be stored.
+    #[error("cannot store a transition: {0}")]
+    Fact(#[from] WriteError),
+    /// An event cannot be stored.
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    /// An event is damaged, or of a newer version.
+    #[error(transparent)]
+    Event(#[from] EventError),
+    /// A record is damaged, or of a newer version.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// An object does not consist of records.
+    #[error(transparent)]
+    Truncated(#[from] Truncated),
+    /// The disk refuses, or a file has another digest than its name.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// Whether a node has been started on a directory, or a restore into it was completed.
+#[must_use]
+pub fn has_store(path: &Path) -> bool {
+    Directory::kind_of(path).is_some()
+}
+
+/// Refuses a directory whose restore is not complete: a node would start there without data.
+pub(crate) fn refuse_unfinished(path: &Path) -> Result<(), DirectoryError> {
+    if has_store(path) || !path.join(UNFINISHED).exists() {
+        return Ok(());
+    }
+    let source = io::Error::other("`plimsoll restore` has not finished there. Repeat it, or empty the directory");
+    Err(DirectoryError::Io { path: path.to_path_buf(), source })
+}
+
+/// A restore that is under way. Its methods block on the disk.
+pub struct Restore {
+    path: PathBuf,
+    projections: Projections,
+    writing: JoinHandle<()>,
+    ledger: LedgerWriter,
+    blobs: Blobs,
+    random: SplitMix64,
+    directory: Directory,
+    /// Keeps a node or another restore out of `path`.
+    _lock: File,
+}
+
+/// A file of a package that is being restored.
+pub struct RestoredFile(IncomingBlob);
+
+impl Restore {
+    /// Begins to restore into a directory that is missing or has no data. `engine` is that of the new store.
+    pub fn begin(path: &Path, engine: Option<EngineKind>) -> Result<Self, RestoreError> {
+        fs::create_dir_all(path)?;
+        let unfinished = path.join(UNFINISHED);
+        let was_interrupted = unfinished.try_exists()?;
+        if has_store(path) || (!was_interrupted && FOLDERS.iter().any(|name| path.join(name).exists())) {
+            return Err(RestoreError::NotEmpty(path.to_path_buf()));
+        }
+        let lock = directory::lock(path)?;
+        for leftover in FOLDERS.iter().chain([&UNFINISHED]).map(|name| path.join(name)).filter(|folder| folder.exists())
+        {
+            fs::remove_dir_all(leftover)?;
+        }
+        let random = SplitMix64::new(getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?);
+        let (directory, engine) = Directory::open(&unfinished, engine, EngineOptions { cache_bytes: CACHE_BYTES })?;
+        let identity = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
+        // This machine's clock may be behind, or that of a node was ahead. The restored node deals with that as any other does.
+        let options = Options { drift_max: Duration::MAX, ..Options::unlimited(Arc::new(system_time)) };
+        let (projections, writer) = Projections::open(engine, identity, &options)?;
+        let mut ledger = LedgerWriter::open(directory.open_ledger()?)?;
+        // The seat is replaced at the end, once it is known how far the events go.
+        ledger.take_seat(LedgerId::new(random.draw()), SeatId::new(random.draw()))?;
+        let (blobs, writing) = (Blobs::open(&unfinished.join("blobs"))?, thread::spawn(|| writer.run()));
+        Ok(Self { path: path.to_path_buf(), projections, writing, ledger, blobs, random, directory, _lock: lock })
+    }
+
+    /// Adds an object with facts.
+    pub async fn add_facts(&self, object: &[u8]) -> Result<(), RestoreError> {
+        let facts = decode_records(object)?.into_iter().map(decode_fact).collect::<Result<_, _>>()?;
+        Ok(self.projections.absorb(facts).await?.into_iter().try_for_each(|outcome| outcome.map(drop))?)
+    }
+
+    /// Adds the next object with events of a tenant.
+    pub fn add_events(&mut self, tenant: &BackupTenant, object: &[u8]) -> Result<(), RestoreError> {
+        let (mut texts, mut events) = (Vec::new(), Vec::new());
+        for record in decode_records(object)? {
+            match decode_entry(record)? {
+                Entry::Text(part) => texts.push(part),
+                Entry::Events(recorded) => {
+                    for (_, event) in recorded {
+                        events.push(ReadEvent::read(&event)?);
+                    }
+                }
+            }
+        }
+        Ok(self.ledger.import_events(&id_of(tenant)?, &texts, events)?)
+    }
+
+    /// Begins a file of a tenant.
+    pub fn begin_file(&self, tenant: &BackupTenant) -> Result<RestoredFile, RestoreError> {
+        Ok(RestoredFile(self.blobs.begin(&id_of(tenant)?)?))
+    }
+
+    /// Checks that each tenant has the events of the backup's point, and makes the directory that of a node.
+    pub async fn finish(mut self, tenants: &[BackupTenant]) -> Result<(), RestoreError> {
+        for tenant in tenants {
+            let head = self.ledger.ledger().stream_head(&id_of(tenant)?)?;
+            if head.last.number() != tenant.events || format!("{:032x}", head.history) != tenant.events_digest {
+                return Err(RestoreError::Incomplete(tenant.name.clone()));
+            }
+        }
+        plimsoll_cluster::found_cluster(&self.projections).await?;
+        let node = self.projections.identity().node;
+        self.ledger.begin_again(LedgerId::new(self.random.draw()), SeatId::new(self.random.draw()), node)?;
+        let Self { path, projections, writing, ledger, blobs, directory, .. } = self;
+        drop((projections, ledger, blobs));
+        writing.join().map_err(|_| io::Error::other("the writer of the store has failed"))?;
+        let engine = directory.kind().name();
+        drop(directory);
+        for name in FOLDERS.into_iter().chain([engine]) {
+            fs::rename(path.join(UNFINISHED).join(name), path.join(name))?;
+            File::open(&path)?.sync_all()?;
+        }
+        Ok(fs::remove_dir_all(path.join(UNFINISHED))?)
+    }
+}
+
+impl RestoredFile {
+    /// Adds its next piece.
+    pub fn write(&mut self, piece: &[u8]) -> Result<(), RestoreError> {
+        Ok(self.0.write(piece)?)
+    }
+
+    /// Keeps it, if it has this digest.
+    pub fn finish(self, digest: &Digest) -> Result<(), RestoreError> {
+        Ok(self.0.finish_as(digest).map(drop)?)
+    }
+}
+
+fn id_of(tenant: &BackupTenant) -> Result<TenantId, RecordError> {
+    TenantId::parse(&*tenant.name).map_err(RecordError::Text)
+}

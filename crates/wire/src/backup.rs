@@ -1,0 +1,99 @@
+//! The format of backups.
+//!
+//! A backup is a [`Manifest`] and the *objects* that it names. An object has a few megabytes at most, and its name is its BLAKE3 hash. So
+//! backups in one place share what has not changed, and damage is found by hashing. An object is one of:
+//!
+//! - [records](encode_records): facts as a store keeps them, or entries of the ledger's log with one event or one part of a text each;
+//! - a list of [`SavedFile`]s, as JSON;
+//! - a piece of a file.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::http::v1::BackupPoint;
+
+/// The number of this format.
+pub const FORMAT: u32 = 1;
+
+/// The size of each piece of a file but the last.
+pub const PIECE_BYTES: u64 = 4 << 20;
+
+/// The table of contents of one backup, as JSON. Objects are named as `blake3:` and 64 hex digits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// [`FORMAT`].
+    pub format: u32,
+    /// The state of the node that was saved.
+    pub point: BackupPoint,
+    /// The objects with the facts of all tenants.
+    pub facts: Vec<String>,
+    /// For each tenant of `point`, in the same order.
+    pub tenants: Vec<SavedTenant>,
+}
+
+/// One tenant's part of the ledger.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedTenant {
+    /// The objects with its events, in order.
+    pub events: Vec<String>,
+    /// The objects that list its files.
+    pub files: Vec<String>,
+    /// The digests of files that no node could supply.
+    pub missing_files: Vec<String>,
+}
+
+/// The bytes that files of packages refer to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedFile {
+    /// The hash of all of them.
+    pub digest: String,
+    /// How many there are.
+    pub size: u64,
+    /// The objects that have them, in order.
+    pub pieces: Vec<String>,
+}
+
+/// Bytes end within a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("a record is cut short")]
+pub struct Truncated;
+
+/// Writes each record after its length, which has four bytes, big-endian.
+///
+/// # Panics
+/// If a record has 4 GiB. Those of a store have a megabyte at most.
+pub fn encode_records(records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for record in records {
+        let record = record.as_ref();
+        bytes.extend(u32::try_from(record.len()).expect("a record has a megabyte at most").to_be_bytes());
+        bytes.extend(record);
+    }
+    bytes
+}
+
+/// Reads what [`encode_records`] has written.
+pub fn decode_records(mut bytes: &[u8]) -> Result<Vec<&[u8]>, Truncated> {
+    let mut records = Vec::new();
+    while !bytes.is_empty() {
+        let (length, rest) = bytes.split_first_chunk().ok_or(Truncated)?;
+        let (record, rest) = rest.split_at_checked(u32::from_be_bytes(*length) as usize).ok_or(Truncated)?;
+        records.push(record);
+        bytes = rest;
+    }
+    Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_come_back_and_a_cut_within_one_is_found() {
+        let bytes = encode_records([&b"ab"[..], b"", b"c"]);
+        assert_eq!(bytes, b"\0\0\0\x02ab\0\0\0\0\0\0\0\x01c");
+        assert_eq!(decode_records(&bytes), Ok(vec![&b"ab"[..], b"", b"c"]));
+        let whole: Vec<usize> = (0..=bytes.len()).filter(|end| decode_records(&bytes[..*end]).is_ok()).collect();
+        assert_eq!(whole, [0, 6, 10, 15]);
+    }
+}
