@@ -1,4 +1,10 @@
 {{- $name := include "plimsoll.name" . }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" $name) }}
+{{- fail "the name of the release must begin with a letter and have no dot, as it becomes the name of a Service" }}
+{{- end }}
+{{- if and .Values.restore.source (regexMatch "(?m)^\\s*engine\\s*=" .Values.config) }}
+{{- fail "a restore does not read `config`: set the engine as PLIMSOLL_ENGINE in `env`" }}
+{{- end }}
 {{- $seeds := list }}
 {{- range until 3 }}{{ $seeds = append $seeds (printf "%s:7172" (include "plimsoll.host" (list $ .))) }}{{ end }}
 {{- $restore := .Values.restore }}
@@ -62,6 +68,7 @@ spec:
               value: {{ quote $restore.backup }}
             - name: PLIMSOLL_DATA_DIR
               value: {{ $dataDir }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with $restore.bucketSecret }}
           envFrom:
             - secretRef:
