@@ -4,6 +4,7 @@
 
 #![expect(clippy::print_stdout, reason = "these are programs for a terminal")]
 
+pub mod deployments;
 pub mod manifests;
 mod node;
 pub mod npm;

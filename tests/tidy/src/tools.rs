@@ -1,6 +1,7 @@
 //! Tools that a check needs beyond the toolchain, installed where that is allowed.
 
 use std::env;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -15,6 +16,10 @@ const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
 /// Encoders that are not the product's, and what checks the script that uses them.
 const ENCODERS: [&str; 5] = ["cbor2==6.3.0", "rfc8785==0.1.4", "blake3==1.0.12", "ruff==0.17.8", "mypy==2.5.0"];
+
+/// What tests and lints the contents of `deploy`.
+const DEPLOYMENT_TESTS: [&str; 5] =
+    ["pytest==9.2.0", "PyYAML==6.0.5", "kubernetes-validate==1.37.0", "jsonschema==4.26.0", "ruff==0.17.8"];
 
 /// Where tools are installed: beside the build, never into the user's home.
 #[must_use]
@@ -87,6 +92,33 @@ pub fn schemathesis() -> Result<Command, Trouble> {
 /// [`Trouble::NotRun`] where it cannot be installed.
 pub fn encoders() -> Result<Python, Trouble> {
     Python::with("encoders", &ENCODERS)
+}
+
+/// What tests the contents of `deploy`.
+///
+/// # Errors
+/// [`Trouble::NotRun`] where it cannot be installed.
+pub fn deployment_tests() -> Result<Python, Trouble> {
+    Python::with("deployments", &DEPLOYMENT_TESTS)
+}
+
+/// A `PATH` that has `helm`. Debian has no package of it, so it comes from conda-forge where `micromamba` is installed.
+///
+/// # Errors
+/// [`Trouble::NotRun`] where it is missing and cannot be installed.
+pub fn path_with_helm() -> Result<OsString, Trouble> {
+    let prefix = folder().join("helm");
+    let mut path = env::var_os("PATH").unwrap_or_default();
+    path.extend([OsStr::new(":"), prefix.join("bin").as_os_str()]);
+    if !succeeds(Command::new("helm").env("PATH", &path).arg("version")) {
+        let mut install = Command::new("micromamba");
+        install
+            .args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"])
+            .arg(prefix)
+            .arg("kubernetes-helm");
+        run(&mut install).map_err(|_| Trouble::NotRun("helm is not there, and micromamba cannot install it".into()))?;
+    }
+    Ok(path)
 }
 
 /// Makes sure the programs of Debian packages are there, installing the packages where this process may.

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::thread;
 
-use plimsoll_tidy::{Trouble, cargo, npm, root, run, step, tools};
+use plimsoll_tidy::{Trouble, cargo, deployments, npm, root, run, step, tools};
 
 /// Where tests that cannot run here say so, a line each.
 const NOT_RUN_FILE: &str = "tests-not-run.txt";
@@ -48,7 +48,7 @@ struct TestCounts {
 
 type Step = (&'static str, fn() -> Result<(), Trouble>);
 
-const STEPS: [Step; 12] = [
+const STEPS: [Step; 13] = [
     ("format", || run(cargo().args(["fmt", "--all", "--check"]))),
     ("lints", lints),
     ("documentation", documentation),
@@ -60,6 +60,7 @@ const STEPS: [Step; 12] = [
     ("manifests by other encoders", manifests),
     ("the client for browsers", || npm::check_client(&built("plimsoll")?)),
     ("the console in a browser", || npm::check_console(&built("plimsoll")?)),
+    ("packages, charts and dashboards", || deployments::check(&built("plimsoll")?)),
     ("simulation", simulation),
 ];
 

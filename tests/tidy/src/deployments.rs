@@ -1,0 +1,40 @@
+//! Lints the scripts in `deploy`, and runs the tests of what is there: they need YAML, Helm and Prometheus, and are in `tests/deploy`.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::{Trouble, root, run, tools};
+
+const TESTS: &str = "tests/deploy";
+
+/// The programs that the tests run, with their Debian packages.
+const PROGRAMS: [(&str, &str); 12] = [
+    ("shellcheck", "shellcheck"),
+    ("prometheus", "prometheus"),
+    ("curl", "curl"),
+    ("dpkg-shlibdeps", "dpkg-dev"),
+    ("ip", "iproute2"),
+    ("jq", "jq"),
+    ("make", "make"),
+    ("openssl", "openssl"),
+    ("pgrep", "procps"),
+    ("systemd-analyze", "systemd"),
+    ("tini", "tini"),
+    ("unshare", "util-linux"),
+];
+
+/// Checks them with a node of this program.
+///
+/// # Errors
+/// [`Trouble::NotRun`] if a tool cannot be installed; [`Trouble::Failed`], with what was found above it.
+pub fn check(program: &Path) -> Result<(), Trouble> {
+    tools::programs(&PROGRAMS)?;
+    let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
+    let scripts = "git grep --untracked -lE '^#!.*sh$' deploy | xargs shellcheck";
+    run(Command::new("sh").args(["-c", scripts]).current_dir(root()))?;
+    run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
+    run(python.program("ruff").args(["format", "--check", "--no-cache", TESTS]).current_dir(root()))?;
+    let mut pytest = python.program("pytest");
+    pytest.args(["--quiet", "-rs", "-p", "no:cacheprovider", TESTS]).current_dir(root());
+    run(pytest.env("PATH", path).env("PYTHONDONTWRITEBYTECODE", "1").env("PLIMSOLL_TEST_BINARY", program))
+}
