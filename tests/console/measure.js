@@ -40,14 +40,15 @@ async function fill(node) {
   }
 }
 
-/** Each in a new profile, with an empty cache and no connection. */
+/** Each in a new profile with an empty cache. The browser has shown a line of text, so its own start does not count. `/readyz` is the baseline. */
 async function firstViews(browser, node, storageState) {
-  for (const address of [...ADDRESSES, SEARCH]) {
+  for (const address of ["/readyz", ...ADDRESSES, SEARCH]) {
     const times = [];
     let bytes;
     for (let round = 0; round < 7; round++) {
       const tab = await newTab(browser, { storageState });
       await tab.context().unrouteAll();
+      await tab.goto(`${node.url}/healthz`);
       await sleep(500);
       await tab.goto(node.url + address);
       const painted = () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime;
@@ -133,5 +134,5 @@ const close = await openPages(eu, cookie);
 await delays(`a post, beside ${OPEN_PAGES} pages`, await open(browser, eu), (text) => us.post("spec-news", text));
 close();
 await browser.close();
-await load(eu, cookie);
+if (!process.argv.includes("--without-load")) await load(eu, cookie);
 cluster.end();
