@@ -49,6 +49,10 @@ backup:
   # For a bucket: a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL unless it is Amazon S3.
   bucketSecret: ""
 
+# Pod 0 begins a cluster, empty or from `restore`, only while the ConfigMap <release>-bootstrap allows it. With `auto`, hooks of Helm create
+# it at the installation, and delete it when the ledger is formed. With `manual` you do both: use that with `helm template` and Argo CD.
+bootstrap: auto
+
 restore:
   # The backups from which a new cluster starts: a `destination` of an earlier one.
   source: ""

@@ -1,5 +1,4 @@
-{{- /* A restored cluster has a ledger. */}}
-{{- if not .Values.restore.source }}
+{{- /* A restored cluster has a ledger. There the job only waits for the nodes, so that the bootstrap lasts until the restore is complete. */ -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -38,4 +37,3 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
       volumes: {{- include "plimsoll.tlsVolume" . | nindent 8 }}
-{{- end }}

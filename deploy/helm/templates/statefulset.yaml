@@ -6,7 +6,7 @@
 {{- fail "a restore does not read `config`: set the engine as PLIMSOLL_ENGINE in `env`" }}
 {{- end }}
 {{- $seeds := list }}
-{{- range until 3 }}{{ $seeds = append $seeds (printf "%s:7172" (include "plimsoll.host" (list $ .))) }}{{ end }}
+{{- range until 3 }}{{ $seeds = append $seeds (include "plimsoll.host" (list $ .)) }}{{ end }}
 {{- $restore := .Values.restore }}
 {{- /* A folder in the volume: its root belongs to root, may be open to all users, and may contain lost+found. */}}
 {{- $dataDir := "/var/lib/plimsoll/data" -}}
@@ -22,6 +22,8 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Without it, a pod that is deleted during an update comes back with the old settings.
+    rollingUpdate: {partition: 0}
   # /readyz does not wait for the ledger: give a voter time to catch up before the next one stops.
   minReadySeconds: 15
   selector:
@@ -46,30 +48,33 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 14 }}
-      {{- if $restore.source }}
       initContainers:
-        - name: restore
+        - name: join
           {{- include "plimsoll.container" . | nindent 10 }}
           command: [tini, --, sh, -c]
           args:
             - |
-              {{- .Files.Get "restore.sh" | trim | nindent 14 }}
+              {{- .Files.Get "join.sh" | trim | nindent 14 }}
           env:
             {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            - name: OTHER_SEEDS
-              value: https://{{ include "plimsoll.host" (list . 1) }}:7171,https://{{ include "plimsoll.host" (list . 2) }}:7171
+            - name: PLIMSOLL_DATA_DIR
+              value: {{ $dataDir }}
+            - name: SEEDS
+              value: {{ join " " $seeds }}
+            - name: HOW_TO_BOOTSTRAP
+              value: kubectl create configmap {{ $name }}-bootstrap --namespace {{ .Release.Namespace }} --from-literal allow=true
+            {{- if $restore.source }}
             - name: SOURCE
               value: {{ quote $restore.source }}
             - name: BACKUP
               value: {{ quote $restore.backup }}
-            - name: PLIMSOLL_DATA_DIR
-              value: {{ $dataDir }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
-          {{- with $restore.bucketSecret }}
+            {{- end }}
+          {{- with and $restore.source $restore.bucketSecret }}
           envFrom:
             - secretRef:
                 name: {{ quote . }}
@@ -78,10 +83,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/plimsoll}
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
-            {{- if $restore.claim }}
+            - {name: bootstrap, mountPath: /etc/plimsoll/bootstrap, readOnly: true}
+            {{- if and $restore.source $restore.claim }}
             - {name: backups, mountPath: /backups, readOnly: true}
             {{- end }}
-      {{- end }}
       containers:
         - name: plimsoll
           {{- include "plimsoll.container" . | nindent 10 }}
@@ -101,7 +106,7 @@ spec:
               value: $(POD_NAME).{{ $name }}-peers.{{ .Release.Namespace }}.svc:7172
             # Always three, so that a change of `replicas` restarts no pod.
             - name: PLIMSOLL_SEED
-              value: {{ join "," $seeds }}
+              value: {{ join ":7172," $seeds }}:7172
             - name: PLIMSOLL_TLS
               value: /etc/plimsoll/tls
             - name: PLIMSOLL_HTTPS_CERT
@@ -142,6 +147,11 @@ spec:
         - name: config
           configMap:
             name: {{ $name }}
+        # Not a variable: a pod that waits sees the ConfigMap come and go.
+        - name: bootstrap
+          configMap:
+            name: {{ $name }}-bootstrap
+            optional: true
         {{- include "plimsoll.tlsVolume" . | nindent 8 }}
               - key: {{ if .Values.tls.secret }}node.pem{{ else }}tls.crt{{ end }}
                 path: node.pem
