@@ -112,6 +112,7 @@ fn the_activity_has_the_latest_change_of_each_thing_of_its_tenant() {
     let activity = |query: &str| fields(&node.get(&format!("/activity{query}")).json()["items"], &["name", "state"]);
     assert_eq!(activity(""), ["a approved", "https://github.com/acme/web/pull/7 merged", "login frozen", "b draft"]);
     assert_eq!(activity("?limit=1"), ["a approved"]);
+    assert_eq!(activity("?limit=2"), ["a approved", "https://github.com/acme/web/pull/7 merged"]);
     assert_eq!(node.get("/statuses").json()["items"], json!(["approved", "draft"]));
     for path in ["/activity", "/statuses", "/conflicts", "/producers"] {
         assert_eq!(get_as(&node, OTHER_TOKEN, path)["items"], json!([]), "{path}");

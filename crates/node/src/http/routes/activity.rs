@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityList};
 
@@ -40,7 +41,10 @@ pub(super) async fn list_activity(State(app): State<App>, head: Parts) -> Result
     if let Some(ledger) =
         app.ledger.as_ref().filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
     {
-        items.extend(of_ledger::latest(ledger.ledger(), &tenant, limit)?);
+        // If the artifacts fill the list, older events have no place in it.
+        let oldest = items.iter().map(|item| &item.at).min().filter(|_| items.len() == limit);
+        let since = oldest.and_then(|oldest| UnixNanos::parse(oldest));
+        items.extend(of_ledger::latest(ledger.ledger(), &tenant, since, limit)?);
     }
     // Times have one fixed form, so their texts sort like them.
     items.sort_by(|one, other| other.at.cmp(&one.at));

@@ -6,6 +6,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{Cause, Notice};
 use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, environments, packages, validation};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::Activity;
 use plimsoll_wire::record::ledger::RecordedEvent;
@@ -15,28 +16,45 @@ use crate::validation::logs::PRODUCER;
 /// How many events are read: some milliseconds of work. A package has an event for each file.
 const EVENTS_MAX: usize = 2_000;
 
-/// The payloads of other events are not decoded.
-const SUBJECT_KINDS: [&str; 5] = ["directive", "pull_request", "queue", "package", "environment"];
-
-/// Up to `limit` changes, newest first.
-pub(super) fn latest(ledger: &Ledger, tenant: &TenantId, limit: usize) -> Result<Vec<Activity>, LedgerError> {
+/// Up to `limit` changes that are not older than `since`, newest first.
+pub(super) fn latest(
+    ledger: &Ledger,
+    tenant: &TenantId,
+    since: Option<UnixNanos>,
+    limit: usize,
+) -> Result<Vec<Activity>, LedgerError> {
     let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
     for event in ledger.recent_events(tenant).take(EVENTS_MAX) {
-        let Some(item) = activity(ledger, tenant, &event?)? else { continue };
-        if seen.insert((item.kind.clone(), item.name.clone(), item.commit.clone(), item.package_id.clone())) {
-            items.push(item);
-        }
-        if items.len() == limit {
+        let event = event?;
+        if items.len() == limit || Some(event.origin.created_at) < since {
             break;
+        }
+        if may_add(&event, &seen)
+            && let Some(item) = activity(ledger, tenant, &event)?
+            && seen.insert((item.kind.clone(), item.name.clone(), item.commit.clone(), item.package_id.clone()))
+        {
+            items.push(item);
         }
     }
     Ok(items)
 }
 
-fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result<Option<Activity>, LedgerError> {
-    if !SUBJECT_KINDS.contains(&&*event.kind.subject_kind) {
-        return Ok(None);
+/// What tells items apart: kind, name, commit and package.
+type Identity = (String, String, Option<String>, Option<String>);
+
+/// Whether an event's payload is worth decoding, which costs ten times as much as reading the event.
+fn may_add(event: &RecordedEvent, seen: &BTreeSet<Identity>) -> bool {
+    let kind = &event.kind;
+    match &*kind.subject_kind {
+        "directive" | "pull_request" => {
+            !seen.contains(&(kind.subject_kind.clone(), kind.subject_id.clone(), None, None))
+        }
+        "package" => kind.event_type == "v1.package.finalized",
+        other => matches!(other, "queue" | "environment"),
     }
+}
+
+fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result<Option<Activity>, LedgerError> {
     let mut region = event.region();
     let item = match event.event()?.body {
         EventBody::Directives(event) => of_directive(event),
