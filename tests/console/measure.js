@@ -13,6 +13,9 @@ const REVISIONS = 10_000;
 const OPEN_PAGES = 50;
 const LOAD_ROUNDS = 9;
 
+/** A new profile keeps two cores busy for over a second. */
+const SETTLE_MS = 2_000;
+
 const ADDRESSES = [
   "/console",
   "/console/where?q=acme/web%231",
@@ -49,7 +52,7 @@ async function firstViews(browser, node, storageState) {
       const tab = await newTab(browser, { storageState });
       await tab.context().unrouteAll();
       await tab.goto(`${node.url}/healthz`);
-      await sleep(500);
+      await sleep(SETTLE_MS);
       await tab.goto(node.url + address);
       const painted = () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime;
       times.push(await (await tab.waitForFunction(painted)).jsonValue());
@@ -65,6 +68,7 @@ async function firstViews(browser, node, storageState) {
 /** From before the request at one node to the next frame of a page at another. */
 async function delays(what, tab, write) {
   const times = [];
+  await sleep(SETTLE_MS);
   for (let round = 0; round < 30; round++) {
     await sleep(300);
     const text = crypto.randomUUID();

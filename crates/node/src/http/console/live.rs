@@ -85,9 +85,18 @@ struct Follower {
 struct Rendering {
     begun: Instant,
     took: Duration,
+    /// The lesser time of this rendering and the one before, so that a cold cache or a descheduled thread does not hold the page up.
+    cost: Duration,
     /// The node's number of writes when it began.
     writes: u64,
     digest: blake3::Hash,
+}
+
+impl Rendering {
+    fn after(last: Option<Self>, begun: Instant, took: Duration, writes: u64, page: &str) -> Self {
+        let cost = last.map_or(Duration::ZERO, |last| last.took.min(took));
+        Self { begun, took, cost, writes, digest: digest(page) }
+    }
 }
 
 impl Follower {
@@ -110,9 +119,8 @@ impl Follower {
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
             let (begun, writes) = (Instant::now(), self.writes());
             let (page, took) = with_busy_time(self.visit.render()).await;
-            let digest = digest(&page);
-            let last = self.last.replace(Rendering { begun, took, writes, digest });
-            if last.is_none_or(|last| last.digest != digest) {
+            let rendering = Rendering::after(self.last, begun, took, writes, &page);
+            if self.last.replace(rendering).is_none_or(|last| last.digest != rendering.digest) {
                 return page_event(&page);
             }
         }
@@ -136,7 +144,7 @@ impl Follower {
         loop {
             let (elapsed, pages) = (last.begun.elapsed(), self.visit.api.console.live_pages.load(Ordering::Relaxed));
             let left =
-                pause(last.took, pages, self.writes().saturating_sub(last.writes), elapsed).saturating_sub(elapsed);
+                pause(last.cost, pages, self.writes().saturating_sub(last.writes), elapsed).saturating_sub(elapsed);
             if left.is_zero() {
                 return;
             }
@@ -170,11 +178,11 @@ async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output
 }
 
 /// The time from one rendering of a page to the next, given the node's `writes` in the time that has `elapsed` since.
-fn pause(took: Duration, pages: u32, writes: u64, elapsed: Duration) -> Duration {
+fn pause(cost: Duration, pages: u32, writes: u64, elapsed: Duration) -> Duration {
     let is_busy =
         writes >= BUSY_WRITES_MIN && u128::from(writes) * 1_000 >= BUSY_WRITES_PER_SECOND * elapsed.as_millis();
     let factor = if is_busy { BUSY_PAUSE_FACTOR } else { PAUSE_FACTOR };
-    took.saturating_mul(pages).saturating_mul(factor).clamp(PAUSE_MIN, PAUSE_MAX)
+    cost.saturating_mul(pages).saturating_mul(factor).clamp(PAUSE_MIN, PAUSE_MAX)
 }
 
 /// Leaves out the tag `body`, which has the time.
@@ -189,6 +197,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_time_that_a_rendering_waits_does_not_count() {
         assert_eq!(with_busy_time(sleep(PAUSE_MAX)).await, ((), Duration::ZERO));
+    }
+
+    #[test]
+    fn one_slow_rendering_does_not_slow_a_page_down_and_two_do() {
+        let mut last = None;
+        let costs = [300, 2, 2, 300, 2, 300, 300].map(|millis| {
+            let rendering = Rendering::after(last, Instant::now(), Duration::from_millis(millis), 0, "");
+            last = Some(rendering);
+            rendering.cost.as_millis()
+        });
+        assert_eq!(costs, [0, 2, 2, 2, 2, 2, 300]);
     }
 
     #[test]

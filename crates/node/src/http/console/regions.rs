@@ -105,7 +105,7 @@ pub(super) fn freshness(nodes: &NodeList) -> String {
     }
 }
 
-/// Why the ledger is not current at this node; `None` if it is, or if there is none.
+/// Why this node cannot serve the ledger. A cluster without a ledger is not in trouble.
 pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
     match nodes.ledger_state.as_deref() {
         Some("ready" | "none") => None,

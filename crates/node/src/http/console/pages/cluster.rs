@@ -85,7 +85,7 @@ fn ledger_row(context: &Context, status: Option<&ClusterStatus>) -> Markup {
                     p { b { (trouble) } }
                     p { (regions::ledger_consequence(context)) }
                 } @else if context.nodes.ledger_state.as_deref() == Some("none") {
-                    p { "There is none yet. " code { "plimsoll ledger init" } " forms one." }
+                    p { "This cluster has no ledger. Run " code { "plimsoll ledger init" } "." }
                 } @else {
                     p { "It has a quorum, so directives, packages and the trunk can be changed." }
                 }
