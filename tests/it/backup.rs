@@ -4,10 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
+use plimsoll_node::restore::Restore;
 use plimsoll_tests::bucket::{Bucket, KEY};
 use plimsoll_tests::cli::{Background, Run, command, finish, run, text};
 use plimsoll_tests::clock::Clock;
 use plimsoll_tests::cluster::until;
+use plimsoll_tests::disk::Disk;
+use plimsoll_tests::machine::not_run;
 use plimsoll_tests::node::{BACKUP_TOKEN, Node, OTHER_TOKEN, Start, TOKEN};
 use plimsoll_tests::root;
 use plimsoll_tests::trace::{pending, resolved, transition};
@@ -246,6 +249,49 @@ fn a_backup_needs_its_own_scope_and_a_restore_an_empty_directory() {
     node.post(&transition("spec", "later", "merged", &[]));
     send(&node, "PUT", "/directives/later", &json!({"goal": "Later."}));
     assert_eq!(compare(), json!(["newer transitions: 1", "newer events of acme: 1"]));
+}
+
+#[test]
+fn a_full_disk_fails_a_backup_or_a_restore_and_spoils_nothing() {
+    let Ok(disk) = Disk::new(400).map_err(|why| not_run("backups to a full disk", &why)) else { return };
+    let (node, folder) = filled_node(1_000);
+    let [backups, file, data] = ["backups", "backup.tar", "data"].map(|name| disk.mount_point().join(name));
+    let back_up = |destination: &PathBuf| operate(&node.url, &["backup", text(destination), "--keep", "1"]);
+    let leave_little_room = || {
+        let spare = disk.mount_point().join("spare");
+        fs::write(&spare, vec![1; 2 << 20]).unwrap();
+        disk.take_all();
+        fs::remove_file(spare).unwrap();
+    };
+    let before = contents(&node);
+    [&backups, &file].into_iter().for_each(|destination| succeeds(&back_up(destination)));
+    let large: Vec<u8> = (0..=250).cycle().take(LARGE_BYTES).collect();
+    push(&node, folder.path(), "later", &[("large", &large)]);
+
+    leave_little_room();
+    for (destination, copy) in [(&backups, "of-folder"), (&file, "of-file")] {
+        let failed = back_up(destination);
+        assert!(failed.code != 0 && failed.remarks.contains("No space left"), "{failed:?}");
+        assert_eq!(contents(&restored(destination, &folder.path().join(copy), &[])), before);
+    }
+    disk.make_room();
+    succeeds(&back_up(&backups));
+
+    leave_little_room();
+    let failed = operate(NOWHERE, &["restore", text(&backups), "--data-dir", text(&data)]);
+    assert!(failed.code != 0 && !data.join("fjall").exists(), "{failed:?}");
+    disk.make_room();
+    succeeds(&operate(NOWHERE, &["restore", text(&backups), "--data-dir", text(&data)]));
+    assert_eq!(contents(&Start::on(&data).start().unwrap()), contents(&node));
+}
+
+#[test]
+fn a_restore_keeps_a_second_one_out_of_its_directory() {
+    let (folder, golden) = (tempfile::tempdir().unwrap(), root().join("tests/golden/backup/format-1"));
+    let _first = Restore::begin(folder.path(), None).unwrap();
+    let refused = operate(NOWHERE, &["restore", text(&golden), "--data-dir", text(folder.path())]);
+    assert!(refused.code != 0 && refused.remarks.contains("in use"), "{refused:?}");
+    assert!(folder.path().join("restoring/fjall").exists());
 }
 
 #[test]

@@ -112,12 +112,16 @@ impl Restore {
     /// Begins to restore into a directory that is missing or has no data. `engine` is that of the new store.
     pub fn begin(path: &Path, engine: Option<EngineKind>) -> Result<Self, RestoreError> {
         fs::create_dir_all(path)?;
+        // The lock comes first: another restore may be just about to finish. A node that runs here holds it, too.
+        let lock = directory::lock(path).map_err(|error| match error {
+            DirectoryError::InUse { .. } if has_store(path) => RestoreError::NotEmpty(path.to_path_buf()),
+            error => error.into(),
+        })?;
         let unfinished = path.join(UNFINISHED);
         let was_interrupted = unfinished.try_exists()?;
         if has_store(path) || (!was_interrupted && FOLDERS.iter().any(|name| path.join(name).exists())) {
             return Err(RestoreError::NotEmpty(path.to_path_buf()));
         }
-        let lock = directory::lock(path)?;
         for leftover in FOLDERS.iter().chain([&UNFINISHED]).map(|name| path.join(name)).filter(|folder| folder.exists())
         {
             fs::remove_dir_all(leftover)?;
