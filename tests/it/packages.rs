@@ -235,6 +235,7 @@ fn a_folder_is_pushed_and_pulled_and_only_what_is_new_travels() {
     fs::create_dir(&trap).unwrap();
     std::os::unix::fs::symlink(folder.path(), trap.join("docs")).unwrap();
     assert_eq!(cli::run(&node.url, &["pull", digest, text(&trap)]).code, 2);
+    assert!(cli::run(&node.url, &["pull", "", text(&trap)]).remarks.contains("no package is named"));
     assert!(!folder.path().join("copy.txt").exists());
     assert!(node.stop().success());
 }

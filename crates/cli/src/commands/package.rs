@@ -84,6 +84,10 @@ pub(super) fn entry(text: &str) -> Result<(String, String), String> {
 /// The package that a user names by its id, or by the digest of its manifest.
 async fn named(client: &Client, name: &str, consistency: Consistency) -> Result<Package, Failure> {
     let cannot = || Failure::request(format!("find the package {name}"));
+    if name.is_empty() {
+        let detail = "no package is named: give its id, or the digest of its manifest";
+        return Err(Failure::Input(Problem::new(Kind::InvalidField, detail)));
+    }
     if !name.starts_with("blake3:") {
         return client.package(name, consistency).await.map_err(cannot());
     }

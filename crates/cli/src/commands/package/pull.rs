@@ -35,7 +35,8 @@ pub(in crate::commands) async fn pull(
     let Pulled { files, fetched, replaced } = pull_package(client, name, folder, printer).await?;
     let value = serde_json::json!({"files": files, "fetched": fetched, "replaced": replaced});
     printer.answer(&value, || {
-        format!("{files} files are in {}: {} new, {replaced} replaced", shown(folder), fetched - replaced)
+        let are = if files == 1 { "file is" } else { "files are" };
+        format!("{files} {are} in {}: {} new, {replaced} replaced", shown(folder), fetched - replaced)
     })
 }
 
