@@ -61,7 +61,7 @@ pub(super) async fn save(
     {
         printer.remark(format!("everything is written again, as the previous backup cannot be read: {error:#}"));
     }
-    let manifest = saver.save().await.map_err(|failure| match failure {
+    let manifest = saver.save(&point).await.map_err(|failure| match failure {
         Failure::Other(error) => Failure::Other(in_destination(error)),
         failure => failure,
     })?;
@@ -161,12 +161,12 @@ impl<'a> Saver<'a> {
         Ok(())
     }
 
-    async fn save(&self) -> Result<Manifest, Failure> {
+    async fn save(&self, first: &BackupPoint) -> Result<Manifest, Failure> {
         let (mut facts, mut cursor, mut pass) = (Vec::new(), 0, 1);
         // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
-        self.save_facts(&self.point().await?, &mut cursor, &mut facts).await?;
+        self.save_facts(first, &mut cursor, &mut facts).await?;
         loop {
-            let point = self.point().await?;
+            let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
             match self.save_ledger(&point).await {
                 Err(Failure::Request { error, .. }) if is_gone(&error) && pass < PASSES_MAX => pass += 1,
                 tenants => {
@@ -178,22 +178,13 @@ impl<'a> Saver<'a> {
         }
     }
 
-    async fn point(&self) -> Result<BackupPoint, Failure> {
-        self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))
-    }
-
     async fn save_facts(
         &self,
         point: &BackupPoint,
         cursor: &mut u64,
         objects: &mut Vec<String>,
     ) -> Result<(), Failure> {
-        let end: u64 = point
-            .position
-            .rsplit('-')
-            .next()
-            .and_then(|end| end.parse().ok())
-            .context("the node has sent no position")?;
+        let end = point.sequence().context("the node has sent no position")?;
         // The node checks with each page that the cursor is its own, so one page is read even at the end.
         loop {
             let page =

@@ -102,8 +102,12 @@ pub(crate) fn common(caller: Claim, called: Claim, is_open: bool) -> Option<Clus
 
 /// Commits a store that no node has run on to a new cluster id, so that its node joins no cluster that is among its seeds.
 pub async fn found_cluster(projections: &Projections) -> Result<(), WriteError> {
-    let id = ClusterId::new(projections.identity().incarnation);
-    projections.set_notes(vec![(NOTE, encode_cluster_id(id))]).await
+    projections.set_notes(vec![(NOTE, encode_cluster_id(initial_id(projections)))]).await
+}
+
+/// The id that a node has before it has met any other.
+fn initial_id(projections: &Projections) -> ClusterId {
+    ClusterId::new(projections.identity().incarnation)
 }
 
 /// This node's current claim. All its connections read and update it.
@@ -114,13 +118,13 @@ pub(crate) struct ClusterIdentity {
 }
 
 impl ClusterIdentity {
-    /// Reads the stored id; a new node starts with its incarnation. A node that was never ready stays unsettled, because its stored
+    /// Reads the stored id, if there is one. A node that was never ready stays unsettled, because its stored
     /// id may come from a node that has lost its disk since.
     pub(crate) fn read(projections: &Projections, was_ready: bool, knows_others: bool) -> Result<Self, ClusterError> {
         let kept = projections.note(NOTE)?.map(|note| decode_cluster_id(Frames::only(&note)?)).transpose()?;
         let has_served = || Ok::<_, ClusterError>(knows_others || projections.fingerprint()?.count > 0);
         let current = Claim {
-            id: kept.unwrap_or(ClusterId::new(projections.identity().incarnation)),
+            id: kept.unwrap_or_else(|| initial_id(projections)),
             is_settled: was_ready && (kept.is_some() || has_served()?),
             calls_seed: false,
         };

@@ -1,5 +1,6 @@
 //! Makes and verifies the HMAC signature of a webhook.
 
+use data_encoding::HEXLOWER;
 use ring::hmac;
 
 use super::secret::Secret;
@@ -32,7 +33,7 @@ fn key(secret: &Secret) -> hmac::Key {
 /// The value of `X-Hub-Signature-256` for a body.
 pub(crate) fn sign(secret: &Secret, body: &[u8]) -> String {
     let tag = hmac::sign(&key(secret), body);
-    tag.as_ref().iter().fold("sha256=".to_owned(), |text, byte| format!("{text}{byte:02x}"))
+    format!("sha256={}", HEXLOWER.encode(tag.as_ref()))
 }
 
 #[cfg(test)]

@@ -210,22 +210,18 @@ impl Ledger {
             Text::Within(text) => return Ok(Arc::clone(text)),
             Text::Apart { digest, .. } => digest,
         };
-        let whole = self.whole_text(tenant, digest)?.and_then(|whole| String::from_utf8(whole).ok());
+        let whole = self.complete_text_parts(tenant, digest)?.and_then(|parts| String::from_utf8(joined(&parts)).ok());
         whole.map(Into::into).ok_or(LedgerError::Text(*digest))
     }
 
     /// Whether a long text is here, whole.
     pub fn has_text(&self, tenant: &TenantId, text: &Digest) -> Result<bool, LedgerError> {
-        Ok(self.whole_text(tenant, text)?.is_some())
+        Ok(self.complete_text_parts(tenant, text)?.is_some())
     }
 
-    /// The bytes of a long text, if all of them are here.
-    fn whole_text(&self, tenant: &TenantId, text: &Digest) -> Result<Option<Vec<u8>>, LedgerError> {
-        let mut whole = Vec::new();
-        for part in self.text_parts(tenant, text)? {
-            whole.extend(part.bytes);
-        }
-        Ok(Some(whole).filter(|whole| Digest::of(whole) == *text))
+    /// The parts of a long text, if all of them are here and intact.
+    pub fn complete_text_parts(&self, tenant: &TenantId, text: &Digest) -> Result<Option<Vec<TextPart>>, LedgerError> {
+        Ok(Some(self.text_parts(tenant, text)?).filter(|parts| Digest::of(&joined(parts)) == *text))
     }
 
     /// The digests after `after` of a tenant's long texts, complete or not, in order.
@@ -255,4 +251,8 @@ impl Ledger {
         }
         Ok(parts)
     }
+}
+
+fn joined(parts: &[TextPart]) -> Vec<u8> {
+    parts.iter().map(|part| &*part.bytes).collect::<Vec<_>>().concat()
 }

@@ -301,7 +301,12 @@ fn a_long_text_comes_in_parts_before_its_event() {
     });
     let entries: Vec<LogEntry> =
         parts.chain([Entry::Events(events)]).zip(1..).map(|(body, index)| entry(index, &body)).collect();
-    writer.apply(&entries).unwrap();
+    let complete_parts =
+        |writer: &LedgerWriter| writer.ledger().complete_text_parts(&acme, &digest).unwrap().map(|parts| parts.len());
+    writer.apply(&entries[..2]).unwrap();
+    assert_eq!(complete_parts(&writer), None);
+    writer.apply(&entries[2..]).unwrap();
+    assert_eq!(complete_parts(&writer), Some(3));
     let revision = writer.ledger().revision(&acme, &spec(1), RevisionNumber::new(1)).unwrap().unwrap();
     assert_eq!(writer.ledger().text(&acme, &revision.content).unwrap(), goal);
     assert!(writer.ledger().text(&tenant("other"), &text).is_err(), "texts are of one tenant");

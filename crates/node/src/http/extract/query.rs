@@ -1,9 +1,11 @@
 //! Paths and query strings.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 
 use http::Uri;
 use plimsoll_domain::id::{ArtifactId, TextRule};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::error::{ApiError, invalid};
@@ -92,10 +94,42 @@ impl<'a> Query<'a> {
         self.known.iter().find(|(known, _)| *known == name).map(|(_, value)| &**value)
     }
 
+    /// A parameter that must be given.
+    pub(crate) fn required(&self, name: &str) -> Result<&str, ApiError> {
+        self.get(name).ok_or_else(|| missing(name))
+    }
+
+    /// A parameter as `parse` reads it, whose error is the rule that the text breaks.
+    pub(crate) fn parsed<'q, Value, Rule: Display>(
+        &'q self,
+        name: &str,
+        parse: impl FnOnce(&'q str) -> Result<Value, Rule>,
+    ) -> Result<Option<Value>, ApiError> {
+        self.get(name).map(parse).transpose().map_err(|rule| ApiError::bad_request(name, rule))
+    }
+
+    /// The same for one that must be given.
+    pub(crate) fn required_as<'q, Value, Rule: Display>(
+        &'q self,
+        name: &str,
+        parse: impl FnOnce(&'q str) -> Result<Value, Rule>,
+    ) -> Result<Value, ApiError> {
+        self.parsed(name, parse)?.ok_or_else(|| missing(name))
+    }
+
     /// The parameters whose names begin with the prefix, without it.
     pub(crate) fn with_prefix(&self) -> impl Iterator<Item = (&str, &str)> {
         self.with_prefix.iter().map(|(name, value)| (&**name, &**value))
     }
+}
+
+/// Reads a time in a query.
+pub(crate) fn time(text: &str) -> Result<UnixNanos, &'static str> {
+    UnixNanos::from_rfc3339(text).ok_or("must be a time, as 2027-01-31T00:00:00Z, with a + written as %2B")
+}
+
+fn missing(name: &str) -> ApiError {
+    ApiError::bad_request(name, "must be given in the query")
 }
 
 fn unknown(name: &str, known: &[&str]) -> ApiError {

@@ -1,7 +1,6 @@
 //! `GET /client`.
 
 use std::env::consts::{ARCH, OS};
-use std::fmt::Write as _;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -9,6 +8,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use futures_util::stream;
 use http::StatusCode;
 use http::request::Parts;
@@ -65,10 +65,7 @@ pub(super) async fn get_client(State(app): State<App>, head: Parts) -> Result<Re
         tracing::error!(%error, "cannot read the node's own program");
         ApiError::new(Kind::Internal, "the node cannot read its own program; see its log")
     })?;
-    let hex = digest.as_ref().iter().fold(String::new(), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    });
+    let hex = HEXLOWER.encode(digest.as_ref());
     let is_known = matches_none(&head.headers, &hex)?;
     let identity = [("etag", format!("\"{hex}\"")), ("plimsoll-sha256", hex), ("plimsoll-system", system)];
     if is_known {

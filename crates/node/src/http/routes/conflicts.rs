@@ -7,7 +7,6 @@ use axum::response::Response;
 use http::request::Parts;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Body, DecidedRef, Decider, Fact, Resolution};
-use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, ProducedRef, Said};
 use tokio::task::yield_now;
 
@@ -19,7 +18,7 @@ use crate::artifact_index::LIST_WAIT_MAX;
 use crate::export::posted;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{Query, time};
 use crate::http::response::cacheable_json;
 
 /// How many reused transition ids of all tenants are read for a list.
@@ -65,11 +64,7 @@ pub(super) async fn list_conflicts(State(app): State<App>, head: Parts) -> Resul
     let tenant = app.authorize_projections(&head.headers)?.tenant;
     let query = Query::parse(&head.uri, &["since", "limit"])?;
     let limit = page::limit(&query)?;
-    let parse = |text| {
-        UnixNanos::from_rfc3339(text)
-            .ok_or_else(|| ApiError::bad_request("since", "must be a time, as 2027-01-31T00:00:00Z"))
-    };
-    let since = query.get("since").map(parse).transpose()?;
+    let since = query.parsed("since", time)?;
     let of_refs =
         app.indexes.artifacts.read(&app.projections, &tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
     let mut candidates = of_refs.await?;

@@ -75,8 +75,7 @@ pub(super) async fn get_cursor(State(app): State<App>, request: Request<Body>) -
 }
 
 fn transition_in_query(query: &Query<'_>) -> Result<Option<TransitionId>, ApiError> {
-    let parse = |text| TransitionId::parse(text).map_err(|rule| ApiError::bad_request("contains", rule));
-    query.get("contains").map(parse).transpose()
+    query.parsed("contains", TransitionId::parse)
 }
 
 struct Question<'a> {

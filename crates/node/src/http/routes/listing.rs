@@ -40,8 +40,7 @@ pub(super) async fn list_projections(State(app): State<App>, request: Request) -
     let query = Query::parse(&head.uri, &["status", "search", "limit", "page"])?;
     let limit = page::limit(&query)?;
     let after = page::page(&query, List::Projections, |name| ArtifactId::parse(name).ok())?;
-    let parse = |text| Status::parse(text).map_err(|rule| ApiError::bad_request("status", rule));
-    let status = query.get("status").map(parse).transpose()?;
+    let status = query.parsed("status", Status::parse)?;
     let search = SearchText::of(&query);
     let page = app.projections.search(&tenant, |id| search.matches(id), status.as_ref(), after.as_ref(), limit).await?;
     let body = ProjectionPage {

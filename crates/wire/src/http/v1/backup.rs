@@ -36,6 +36,12 @@ impl BackupPoint {
         self.cluster_id.as_ref().unwrap_or(&self.node_id)
     }
 
+    /// The number at the end of its `position`, which the cursor of the last page of facts reaches.
+    #[must_use]
+    pub fn sequence(&self) -> Option<u64> {
+        self.position.rsplit_once('-')?.1.parse().ok()
+    }
+
     /// The number of events of all tenants.
     #[must_use]
     pub fn events(&self) -> u64 {

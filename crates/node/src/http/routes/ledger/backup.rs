@@ -3,8 +3,6 @@
 //! The node keeps no state for a backup, and holds no snapshot: facts and events are only ever added, so a reader that goes up to a point
 //! has all that the node had there. The rate limit does not apply, as it is that of one tenant.
 
-use std::fmt::Display;
-use std::str::FromStr;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -118,7 +116,8 @@ async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Respons
 )]
 async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["position", "after"])?;
-    let (end, sequence): (Position, u64) = (required(&query, "position")?, required(&query, "after")?);
+    let (end, sequence): (Position, u64) =
+        (query.required_as("position", str::parse)?, query.required_as("after", str::parse)?);
     let page = app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true).await?;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(
@@ -143,15 +142,13 @@ async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Respons
 async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
     let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
-    let mut cursor = Sequence::new(required(&query, "after")?);
+    let mut cursor = Sequence::new(query.required_as("after", str::parse)?);
     let mut entries = Vec::new();
     for event in ledger.events(&tenant, cursor, (PAGE_ITEMS, PAGE_BYTES), |event| event.sequence <= up_to)?.events {
         let text = event.text_apart();
         if let Some(text) = text {
-            if !ledger.has_text(&tenant, &text)? {
-                return Err(LedgerError::Text(text).into());
-            }
-            entries.extend(ledger.text_parts(&tenant, &text)?.into_iter().map(Entry::Text));
+            let parts = ledger.complete_text_parts(&tenant, &text)?.ok_or(LedgerError::Text(text))?;
+            entries.extend(parts.into_iter().map(Entry::Text));
         }
         cursor = event.sequence;
         entries.push(Entry::Events(vec![(tenant.clone(), event)]));
@@ -176,7 +173,7 @@ async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Respon
 async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
     let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
-    let after: Option<Digest> = query.get("after").map(|_| required(&query, "after")).transpose()?;
+    let after: Option<Digest> = query.parsed("after", str::parse)?;
     let blobs = ledger.blobs(&tenant, after.as_ref(), PAGE_ITEMS)?;
     if ledger.stored(&tenant)?.dropped_by > up_to {
         return Err(files_dropped());
@@ -201,8 +198,12 @@ async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Respon
 )]
 async fn get_backup_piece(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["tenant", "digest", "offset"])?;
-    let (tenant, offset): (_, u64) = (tenant(&query)?, required(&query, "offset")?);
-    let blob = ledger_of(&app)?.ledger().blob(&tenant, &required(&query, "digest")?)?.ok_or_else(files_dropped)?;
+    let (tenant, offset): (_, u64) =
+        (query.required_as("tenant", TenantId::parse)?, query.required_as("offset", str::parse)?);
+    let blob = ledger_of(&app)?
+        .ledger()
+        .blob(&tenant, &query.required_as("digest", str::parse)?)?
+        .ok_or_else(files_dropped)?;
     if offset >= blob.size {
         return Err(not_found("offset"));
     }
@@ -239,23 +240,18 @@ fn begin<'a>(app: &App, head: &'a Parts, known: &[&'static str]) -> Result<Query
     Query::parse(&head.uri, known)
 }
 
-fn required<Value: FromStr<Err: Display>>(query: &Query<'_>, name: &str) -> Result<Value, ApiError> {
-    let text = query.get(name).ok_or_else(|| ApiError::bad_request(name, "must be given in the query"))?;
-    text.parse().map_err(|rule| ApiError::bad_request(name, format_args!("is not valid: {rule}")))
-}
-
-fn tenant(query: &Query<'_>) -> Result<TenantId, ApiError> {
-    TenantId::parse(query.get("tenant").unwrap_or_default()).map_err(|rule| ApiError::bad_request("tenant", rule))
-}
-
 fn tenant_at_point<'a>(
     consensus: &'a Consensus,
     query: &Query<'_>,
 ) -> Result<(&'a Ledger, TenantId, Sequence), ApiError> {
-    if consensus.id() != Some(required::<LedgerId>(query, "ledger")?) {
+    if consensus.id() != Some(query.required_as("ledger", str::parse::<LedgerId>)?) {
         return Err(ApiError::new(Kind::PositionGone, "the ledger was replaced while the backup was read"));
     }
-    Ok((consensus.ledger(), tenant(query)?, Sequence::new(required(query, "up_to")?)))
+    Ok((
+        consensus.ledger(),
+        query.required_as("tenant", TenantId::parse)?,
+        Sequence::new(query.required_as("up_to", str::parse)?),
+    ))
 }
 
 fn files_dropped() -> ApiError {

@@ -3,13 +3,12 @@
 use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
-use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::EventOrigin;
 
 use super::Reading;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{Query, time};
 use crate::http::routes::problems::OfLedgerRead;
 
 /// Find out who made a change, and in which region
@@ -29,10 +28,7 @@ use crate::http::routes::problems::OfLedgerRead;
 pub(super) async fn get_origin(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let reading = Reading::begin(&app, &head.headers).await?;
     let query = Query::parse(&head.uri, &["subject_id", "at"])?;
-    let subject =
-        query.get("subject_id").ok_or_else(|| ApiError::bad_request("subject_id", "must be given in the query"))?;
-    let rule = "must be a time, as 2027-01-31T12:00:00.123456789Z, with a + written as %2B";
-    let at = query.get("at").and_then(UnixNanos::from_rfc3339).ok_or_else(|| ApiError::bad_request("at", rule))?;
+    let (subject, at) = (query.required("subject_id")?, query.required_as("at", time)?);
     let event =
         reading.ledger.ledger().event_at(&reading.tenant, at, subject)?.ok_or_else(|| reading.not_found("event"))?;
     let region = event.region().map(String::from);

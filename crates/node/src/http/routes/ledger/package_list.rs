@@ -10,9 +10,10 @@ use plimsoll_wire::http::v1;
 
 use super::Reading;
 use super::packages::shown;
+use super::tagged_reads::PageParameters;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{Query, time};
 use crate::http::routes::page::{self, List};
 use crate::http::routes::problems::OfLedgerRead;
 use crate::http::routes::search_text::SearchText;
@@ -41,8 +42,7 @@ const SEARCHED_MAX: usize = 1_000;
         ("manifest_digest" = Option<String>, Query, description = "Only packages with this manifest."),
         ("expires_before" = Option<String>, Query, format = DateTime,
             description = "Only packages that expire before this time, the earliest first. Cannot be combined with other filters."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
+        PageParameters,
         ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
             the newest ones can be missing."),
     ),
@@ -65,7 +65,7 @@ pub(super) async fn list_packages(State(app): State<App>, request: Request) -> R
     ];
     let query = Query::parse_with(&head.uri, &known, "metadata.")?;
     let (filters, search) = (filters(&query)?, SearchText::of(&query));
-    if let Some(before) = query.get(EXPIRES_BEFORE) {
+    if let Some(before) = query.parsed(EXPIRES_BEFORE, time)? {
         if !filters.is_empty() || !search.is_empty() {
             return Err(ApiError::bad_request(EXPIRES_BEFORE, "cannot be combined with other filters"));
         }
@@ -88,9 +88,7 @@ pub(super) async fn list_packages(State(app): State<App>, request: Request) -> R
 }
 
 /// The packages that expire before a time.
-fn expiring(reading: &Reading<'_>, query: &Query<'_>, before: &str) -> Result<Response, ApiError> {
-    let before = UnixNanos::from_rfc3339(before)
-        .ok_or_else(|| ApiError::bad_request(EXPIRES_BEFORE, "must be a time, as 2027-01-31T00:00:00Z"))?;
+fn expiring(reading: &Reading<'_>, query: &Query<'_>, before: UnixNanos) -> Result<Response, ApiError> {
     let after = page::page(query, List::Expiring, |text| {
         let (due, package) = text.split_once(' ')?;
         Some((UnixNanos::parse(due)?, package.parse::<PackageId>().ok()?))
@@ -108,26 +106,18 @@ fn expiring(reading: &Reading<'_>, query: &Query<'_>, before: &str) -> Result<Re
 
 /// The filters of a query, all of them required.
 fn filters(query: &Query<'_>) -> Result<Vec<Facet>, ApiError> {
-    fn parsed<Value, Broken: std::fmt::Display>(
-        query: &Query<'_>,
-        name: &str,
-        parse: impl Fn(&str) -> Result<Value, Broken>,
-    ) -> Result<Option<Value>, ApiError> {
-        query.get(name).map(parse).transpose().map_err(|rule| ApiError::bad_request(name, rule))
-    }
     let status = |status: &str| match status {
         "open" => Ok(false),
         "finalized" => Ok(true),
         _ => Err("must be open or finalized"),
     };
     let mut facets: Vec<Facet> = [
-        parsed(query, "manifest_digest", str::parse::<Digest>)?.map(|digest| Facet::manifest(&digest)),
-        parsed(query, "subject", |text| Subject::parse(text))?.map(|subject| Facet::subject(&subject)),
-        parsed(query, "name", |text| PackageName::parse(text))?.map(|name| Facet::name(&name)),
-        parsed(query, "producer", |text| Producer::parse(text))?.map(|producer| Facet::producer(&producer)),
-        parsed(query, "retention_class", |text| RetentionClass::parse(text))?
-            .map(|class| Facet::retention_class(&class)),
-        parsed(query, "status", status)?.map(Facet::status),
+        query.parsed("manifest_digest", str::parse::<Digest>)?.map(|digest| Facet::manifest(&digest)),
+        query.parsed("subject", Subject::parse)?.map(|subject| Facet::subject(&subject)),
+        query.parsed("name", PackageName::parse)?.map(|name| Facet::name(&name)),
+        query.parsed("producer", Producer::parse)?.map(|producer| Facet::producer(&producer)),
+        query.parsed("retention_class", RetentionClass::parse)?.map(|class| Facet::retention_class(&class)),
+        query.parsed("status", status)?.map(Facet::status),
     ]
     .into_iter()
     .flatten()

@@ -97,8 +97,7 @@ pub(super) async fn get_commit(State(app): State<App>, head: Parts) -> Result<Re
 pub(super) async fn get_green(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let (reading, queue) = begin_read(&app, &head).await?;
     let query = Query::parse(&head.uri, &["contains"])?;
-    let text = query.get("contains").ok_or_else(|| ApiError::bad_request("contains", "must be given in the query"))?;
-    let commit = resolve(&reading, queue, "contains", text)?;
+    let commit = resolve(&reading, queue, "contains", query.required("contains")?)?;
     let found =
         queue.read(|state| state.location(&commit)?.map(|at| views::first_green(queue, at.position)).transpose());
     let green = found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?;
