@@ -13,6 +13,7 @@ is_bootstrap() {
 echo "this pod has no data: looking for a running cluster"
 while true; do
     is_alone=true
+    refusing=
     # One by one: of several URLs, a command can pass over a node that is not ready.
     for seed in $SEEDS; do
         [ "${seed%%.*}" != "$POD_NAME" ] || continue
@@ -23,12 +24,19 @@ while true; do
             echo "joining the cluster of $seed"
             exit 0
         fi
-        # 3 is no answer. A node that refuses the API token does run.
+        [ $status != 2 ] || refusing=$seed
+        # 3 is no answer, or a temporary error such as 429, 500 or 503. Any other result counts as a node that runs.
         [ $status = 3 ] || is_alone=false
     done
 
+    # The token is read only when the container starts, and the kubelet restarts one that fails.
+    if [ -n "$refusing" ]; then
+        echo "$refusing has refused the API token: the key 'admin' of the Secret must be a token of the nodes with the scope admin"
+        exit 2
+    fi
+
     if ! is_bootstrap; then
-        echo "waiting for one of the pods 0, 1 and 2 that has data. Only if all data is lost, let pod 0 begin a new cluster: $HOW_TO_BOOTSTRAP"
+        echo "waiting for one of the pods 0, 1 and 2 that has data. If none has any, see 'Bootstrap by hand' in docs/kubernetes.md"
     elif [ "${POD_NAME##*-}" = 0 ] && $is_alone; then
         echo "beginning a new cluster"
         [ -z "$SOURCE" ] || exec plimsoll restore "$SOURCE" ${BACKUP:+--backup "$BACKUP"}

@@ -49,8 +49,9 @@ backup:
   # For a bucket: a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL unless it is Amazon S3.
   bucketSecret: ""
 
-# Pod 0 begins a cluster, empty or from `restore`, only while the ConfigMap <release>-bootstrap allows it. With `auto`, hooks of Helm create
-# it at the installation, and delete it when the ledger is formed. With `manual` you do both: use that with `helm template` and Argo CD.
+# Pod 0 begins a cluster, empty or from `restore`, only while the ConfigMap <name>-bootstrap allows it. <name> is the name of the
+# release, with -plimsoll appended unless it contains plimsoll. With `auto`, hooks of Helm create the ConfigMap at the installation, and
+# delete it when the ledger is formed. With `manual` you do both: use that with `helm template` and Argo CD.
 bootstrap: auto
 
 restore:

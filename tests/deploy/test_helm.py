@@ -119,6 +119,16 @@ def test_hooks_allow_a_new_cluster_only_from_the_installation_until_the_ledger_i
     assert BOOTSTRAP not in render({**VARIANTS[variant], "bootstrap": "manual"})
 
 
+def test_the_ledger_job_outlasts_a_restore_and_goes_away_without_helm():
+    default, restoring, manual = (
+        render(values)["Job", f"{NAME}-ledger"]["spec"] for values in [{}, VARIANTS["folder"], {"bootstrap": "manual"}]
+    )
+    assert "activeDeadlineSeconds" in default
+    assert "activeDeadlineSeconds" not in restoring
+    assert "ttlSecondsAfterFinished" in manual
+    assert "ttlSecondsAfterFinished" not in default
+
+
 def test_the_chart_has_the_version_of_the_program():
     version = subprocess.check_output([BINARY, "--version"], text=True).split()[1]
     assert yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == version
@@ -202,7 +212,9 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
         # Pod 0 loses its volume while the bootstrap lasts. Nodes that refuse its API token are a cluster, too.
         cluster.stop_node(PODS[0])
         shutil.rmtree(cluster.folder / f"data-{PODS[0]}")
-        cluster.keeps_waiting(PODS[0], cluster.start_init(PODS[0]), "until pod 0")
+        assert cluster.start_init(PODS[0]).wait(PATIENCE_S) == 2
+        assert "has refused the API token" in cluster.log(PODS[0], "join").read_text()
+        # The kubelet restarts the container, which reads the corrected Secret.
         cluster.secrets["plimsoll-tokens"] = TOKENS
         succeeds(cluster.start_init(PODS[0]))
         assert "joining the cluster" in cluster.log(PODS[0], "join").read_text()
@@ -280,7 +292,10 @@ def test_empty_pods_begin_a_cluster_only_during_the_bootstrap(tmp_path):
         inits = {pod: lost.start_init(pod) for pod in PODS[::2]}
         for pod, init in inits.items():
             log = lost.keeps_waiting(pod, init, "for one of the pods")
-        name, key, value = re.search(r"kubectl create configmap (\S+) .*--from-literal (\w+)=(\w+)", log).groups()
+        heading, page = re.search(r"see '(.+)' in (\S+)", log).groups()
+        steps = (ROOT / page).read_text().split(f"# {heading}\n")[1].split("\n#")[0]
+        name, key, value = re.search(r"kubectl create configmap (\S+) --from-literal (\w+)=(\w+)", steps).groups()
+        assert f"kubectl delete configmap {name}" in steps
         assert name == BOOTSTRAP[1]
         lost.set_bootstrap({key: value})
         succeeds(inits[PODS[0]])

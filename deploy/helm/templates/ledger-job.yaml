@@ -10,7 +10,14 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 2
+  {{- /* The job waits for a restore, which can take any time. */}}
+  {{- if not .Values.restore.source }}
   activeDeadlineSeconds: 1800
+  {{- end }}
+  {{- /* `kubectl apply` neither deletes a hook nor can change a job. Otherwise a failed job stays, for its log. */}}
+  {{- if eq .Values.bootstrap "manual" }}
+  ttlSecondsAfterFinished: 300
+  {{- end }}
   template:
     metadata:
       labels: {{- include "plimsoll.labels" . | nindent 8 }}

@@ -65,8 +65,6 @@ spec:
               value: {{ $dataDir }}
             - name: SEEDS
               value: {{ join " " $seeds }}
-            - name: HOW_TO_BOOTSTRAP
-              value: kubectl create configmap {{ $name }}-bootstrap --namespace {{ .Release.Namespace }} --from-literal allow=true
             {{- if $restore.source }}
             - name: SOURCE
               value: {{ quote $restore.source }}
