@@ -1,6 +1,9 @@
 // Open pages: they follow changes, and say when their node or its quorum is gone.
 
 import assert from "node:assert/strict";
+import { rmSync, statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { isSound, launch, open, shows, signIn } from "./support/browser.js";
@@ -17,6 +20,9 @@ before(async () => {
 after(() => browser.close());
 
 const BAR = "#node-gone";
+
+/** With this reserve, a disk that has less free space counts as full. */
+const RESERVE_MIB_MAX = 1_048_576;
 
 test("changes at another node appear without a reload, and leave the reader's work alone", async () => {
   await us.post("spec-b", "draft");
@@ -135,4 +141,27 @@ test("a cluster without a ledger shows its artifacts, and how to form one", asyn
   await isSound(tab);
   await node.call("POST", "/cluster/ledger");
   await shows(tab, "There are no directives yet");
+});
+
+test("a node with a full disk says so, and a download that fails does not follow its address", async (context) => {
+  const { bavail, bsize } = statfsSync(tmpdir());
+  if (bavail * bsize >= RESERVE_MIB_MAX * 2 ** 20) return context.skip("the disk has more room than any reserve");
+  const [node] = (await Cluster.start()).nodes;
+  await node.post("spec-a", "draft");
+  const { id } = node.push("site", "acme/web@1", { "index.html": "Hello" });
+  const [home, artifact] = [await open(browser, node), await open(browser, node, "/console/artifact?id=spec-a")];
+  await node.kill();
+  await node.start({ settings: { PLIMSOLL_RESERVE_MIB: `${RESERVE_MIB_MAX}` } });
+  await shows(home, "This node's disk is full", "#attention");
+  await shows(artifact, "This node's disk is full", ".notice");
+  await isSound(home);
+
+  await node.kill();
+  rmSync(join(node.cluster.folder, node.host, "blobs"), { recursive: true });
+  await node.start();
+  await artifact.locator(".notice").waitFor({ state: "detached" });
+  await home.goto(`${node.url}/console/package?id=${id}`);
+  await home.getByRole("link", { name: "index.html" }).click();
+  await shows(home, "Reload this page to try again.");
+  assert.equal(await home.locator("body[data-live]").count(), 0);
 });

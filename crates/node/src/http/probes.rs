@@ -103,7 +103,7 @@ fn decisive(reasons: impl IntoIterator<Item = Kind>) -> Option<Kind> {
 }
 
 /// What a write would be answered with now, as far as the node itself can tell.
-fn unready(app: &App) -> Option<Kind> {
+pub(super) fn unready(app: &App) -> Option<Kind> {
     let failed = || app.projections.failure().map(kind_of);
     let stopping = || (*app.stopping.borrow() || app.is_draining()).then_some(Kind::NotReady);
     let joining = || app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()).then_some(Kind::NotReady);

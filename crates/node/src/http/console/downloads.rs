@@ -38,6 +38,7 @@ pub(super) async fn log(State(console): State<Arc<Console>>, head: Parts) -> Res
 }
 
 async fn pass_on(mut visit: Visit, head: &Parts, url: Url) -> Response {
+    visit.is_live = false;
     // A browser resumes a download with these.
     for name in [header::RANGE, header::IF_RANGE] {
         visit.api.headers.extend(head.headers.get(&name).map(|value| (name, value.clone())));

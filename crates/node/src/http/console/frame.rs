@@ -39,6 +39,8 @@ pub(super) struct Frame<'a> {
     pub(super) address: &'a str,
     /// `None` if the visitor may read nothing.
     pub(super) context: Option<&'a Context>,
+    /// Whether the script is to follow the address.
+    pub(super) is_live: bool,
 }
 
 impl Frame<'_> {
@@ -60,12 +62,12 @@ impl Frame<'_> {
                     link rel="stylesheet" href=(assets::STYLE.url());
                     script type="module" src=(assets::SCRIPT.url()) {}
                 }
-                body data-now=[nodes.map(|nodes| format!("{:.23}Z", nodes.time))] data-live[self.view != View::SignIn] {
+                body data-now=[nodes.map(|nodes| format!("{:.23}Z", nodes.time))] data-live[self.is_live] {
                     a.skip href="#main" { "Skip to the content" }
                     (self.header())
                     section.bar #node-gone aria-label="Connection" hidden { (self.bar(nodes)) }
                     p.said role="status" {}
-                    main #main .long-regions[has_long_regions] tabindex="-1" { (self.notice()) (main) }
+                    main #main .long-regions[has_long_regions] tabindex="-1" { (self.notices()) (main) }
                     footer { (self.footer(nodes)) }
                     (PreEscaped(assets::SPRITE))
                 }
@@ -127,12 +129,18 @@ impl Frame<'_> {
         }
     }
 
-    /// The first page has this among the things that need attention.
-    fn notice(&self) -> Markup {
-        let context = self.context.filter(|_| self.view.shows_ledger() && self.view != View::Home);
+    /// The first page and that of the cluster have rows for these.
+    fn notices(&self) -> Markup {
+        let Some(context) = self.context.filter(|_| !matches!(self.view, View::Home | View::Cluster)) else {
+            return html! {};
+        };
+        let notice = |trouble: &str, consequence: Markup| {
+            html! { p.notice { span.odd { (parts::icon("odd")) } " " b { (trouble) "." } " " (consequence) } }
+        };
         html! {
-            @if let Some((context, trouble)) = context.and_then(|context| Some((context, regions::ledger_trouble(&context.nodes)?))) {
-                p.notice { span.odd { (parts::icon("odd")) } " " b { (trouble) "." } " " (regions::ledger_consequence(context)) }
+            @if let Some((trouble, consequence)) = regions::node_trouble(&context.nodes) { (notice(trouble, html! { (consequence) })) }
+            @if let Some(trouble) = regions::ledger_trouble(&context.nodes).filter(|_| self.view.shows_ledger()) {
+                (notice(trouble, regions::ledger_consequence(context)))
             }
         }
     }

@@ -38,7 +38,7 @@ const BUSY_WRITES_PER_SECOND: u128 = 200;
 /// Fewer writes between two renderings are a burst, and no load.
 const BUSY_WRITES_MIN: u64 = 20;
 
-/// All open pages together take a fiftieth of one core while the node is busy, and a quarter otherwise.
+/// All open pages together take about a fiftieth of one core while the node is busy, and a quarter otherwise.
 const BUSY_PAUSE_FACTOR: u32 = 50;
 const PAUSE_FACTOR: u32 = 4;
 
@@ -85,7 +85,8 @@ struct Follower {
 struct Rendering {
     begun: Instant,
     took: Duration,
-    /// The lesser time of this rendering and the one before, so that a cold cache or a descheduled thread does not hold the page up.
+    /// The lesser time of this rendering and the one before, and zero for the first: a cold cache or a descheduled thread must not hold
+    /// the page up.
     cost: Duration,
     /// The node's number of writes when it began.
     writes: u64,

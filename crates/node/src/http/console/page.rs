@@ -28,7 +28,7 @@ impl Page {
     }
 
     /// The page for a problem that the API answered with.
-    pub(super) fn of_problem(title: &str, problem: &Problem) -> Self {
+    pub(super) fn of_problem(title: &str, problem: &Problem, is_live: bool) -> Self {
         let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let lead = match problem.known_kind() {
             Some(Kind::LedgerNotFormed) => "This cluster has no ledger yet.",
@@ -40,7 +40,9 @@ impl Page {
         };
         let help = html! {
             p { (parts::detail(&problem.detail)) }
-            @if status.is_server_error() { p.soft { "The page appears here as soon as it can be shown." } }
+            @if status.is_server_error() {
+                p.soft { @if is_live { "The page appears here as soon as it can be shown." } @else { "Reload this page to try again." } }
+            }
         };
         Self::state(status, title, &html! { (lead) }, &help)
     }

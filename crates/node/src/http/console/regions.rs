@@ -1,4 +1,4 @@
-//! How current the data of each other region is at this node.
+//! The health of this node and of the ledger, and how current the data of each other region is here.
 
 use std::collections::BTreeMap;
 
@@ -105,6 +105,20 @@ pub(super) fn freshness(nodes: &NodeList) -> String {
     }
 }
 
+/// Why this node refuses transitions, and what that means for the reader.
+pub(super) fn node_trouble(nodes: &NodeList) -> Option<(&'static str, &'static str)> {
+    Some(match nodes.refusal.as_deref()? {
+        "disk-full" => {
+            ("This node's disk is full", "It refuses writes, and falls behind the other nodes until there is room.")
+        }
+        "clock-fenced" => {
+            ("This node's clock is wrong", "It refuses transitions, and the ages on this page may be wrong.")
+        }
+        "not-ready" => ("This node is not ready", "It is catching up or stopping, so changes may be missing here."),
+        _ => ("This node's store has failed", "It refuses transitions, and changes may be missing here. See its log."),
+    })
+}
+
 /// Why this node cannot serve the ledger. A cluster without a ledger is not in trouble.
 pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
     match nodes.ledger_state.as_deref() {
@@ -155,6 +169,7 @@ mod tests {
             node_id: String::new(),
             region: "eu".to_owned(),
             time: String::new(),
+            refusal: None,
             ledger_state: None,
             ledger_staleness_ms: None,
             members: members.into(),

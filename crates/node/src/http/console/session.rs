@@ -70,7 +70,8 @@ pub(super) async fn sign_in(
         _ => "This token is not known here. Check that you copied all of it.",
     };
     let page = Page::sign_in(StatusCode::FORBIDDEN, next, Some(refusal));
-    let frame = Frame { view: View::SignIn, visitor: &Visitor::Anonymous, address: next, context: None };
+    let frame =
+        Frame { view: View::SignIn, visitor: &Visitor::Anonymous, address: next, context: None, is_live: false };
     Ok((page.status, Html(frame.around(&page.title, &page.main))).into_response())
 }
 

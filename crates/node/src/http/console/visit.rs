@@ -34,6 +34,8 @@ pub(super) struct Visit {
     pub(super) api: Api,
     pub(super) view: View,
     pub(super) query: Form,
+    /// Whether its address is also a stream of pages.
+    pub(super) is_live: bool,
     visitor: Visitor,
     /// The path and the query.
     address: String,
@@ -44,7 +46,7 @@ impl Visit {
         let (visitor, headers) = session::identify(&console, &head.headers);
         let query = Form::parse(head.uri.query().unwrap_or_default());
         let address = head.uri.path_and_query().map_or(links::HOME, |address| address.as_str()).to_owned();
-        Self { api: Api { console, headers }, view, query, visitor, address }
+        Self { api: Api { console, headers }, view, query, is_live: view != View::SignIn, visitor, address }
     }
 
     /// Authorizes the visit, and counts it as one request against the rate limit.
@@ -105,7 +107,7 @@ impl Visit {
 
     fn page_of(&self, problem: &Problem) -> Page {
         if !matches!(problem.status, 401 | 403) {
-            return Page::of_problem(self.view.section(), problem);
+            return Page::of_problem(self.view.section(), problem, self.is_live);
         }
         if self.view == View::SignIn {
             return Page::sign_in(StatusCode::OK, self.query.get("next").unwrap_or(links::HOME), None);
@@ -119,7 +121,7 @@ impl Visit {
     }
 
     fn frame<'a>(&'a self, context: Option<&'a Context>) -> Frame<'a> {
-        Frame { view: self.view, visitor: &self.visitor, address: &self.address, context }
+        Frame { view: self.view, visitor: &self.visitor, address: &self.address, context, is_live: self.is_live }
     }
 }
 

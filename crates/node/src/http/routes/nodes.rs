@@ -5,12 +5,14 @@ use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
+use plimsoll_wire::problem::Kind;
 
 use super::cluster::member;
 use super::problems::OfListing;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::Query;
+use crate::http::probes;
 use crate::http::response::cacheable_json;
 
 /// List the nodes
@@ -38,6 +40,8 @@ pub(super) async fn list_nodes(State(app): State<App>, head: Parts) -> Result<Re
         node_id: app.projections.identity().node.to_string(),
         region: app.region.to_string(),
         time: (app.wall_clock)().to_text(),
+        // Such a node still accepts transitions, and its members show why they do not get them.
+        refusal: probes::unready(&app).filter(|kind| *kind != Kind::UnderReplicated).map(|kind| kind.name().to_owned()),
         ledger_state: app.ledger.as_ref().map(|ledger| ledger.state().name().to_owned()),
         ledger_staleness_ms: staleness.and_then(|staleness| staleness.as_millis().try_into().ok()),
         members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).map(summary).collect(),

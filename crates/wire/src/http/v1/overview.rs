@@ -17,6 +17,9 @@ pub struct NodeList {
     /// The time by its clock.
     #[schema(format = DateTime)]
     pub time: String,
+    /// Why it refuses transitions, as the name of a problem: `disk-full`, `clock-fenced`, `not-ready` and so on. `null` if it accepts them.
+    #[schema(required = true)]
+    pub refusal: Option<String>,
     /// `none`, `forming`, `ready`, `no_majority`, `upgrade_needed`, `failed` or `apart`; `null` if the node does not take part.
     #[schema(required = true)]
     pub ledger_state: Option<String>,

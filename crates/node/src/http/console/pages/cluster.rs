@@ -37,7 +37,13 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         ol.rows {
             li #this-node {
                 h2.what { (context.nodes.region) } " " span.when { "now" }
-                div.fact { p { "This node." } @if let Some(trouble) = trouble { p.odd { (words::sentence(trouble)) } } }
+                div.fact {
+                    @match regions::node_trouble(&context.nodes) {
+                        Some((trouble, consequence)) => { p.odd { b { (trouble) } } p { (consequence) } },
+                        None => p { "This node." },
+                    }
+                    @if let Some(trouble) = trouble { p.odd { (words::sentence(trouble)) } }
+                }
             }
             @for region in &regions { (region_row(context, region)) }
             (ledger_row(context, status.as_ref()))

@@ -81,6 +81,14 @@ async fn attention(context: &Context) -> Markup {
         unknown.push(("Red queues", problem));
         0
     });
+    rows.extend(regions::node_trouble(&context.nodes).map(|(trouble, consequence)| {
+        html! {
+            li data-key="node" {
+                span.what.odd { (parts::icon("odd")) " Node" }
+                div.fact { p { a href=(links::CLUSTER) { (trouble) } } p { (consequence) } }
+            }
+        }
+    }));
     rows.extend(regions::ledger_trouble(&context.nodes).map(|trouble| {
         html! {
             li data-key="ledger" {
