@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
-use plimsoll_node::restore::Restore;
+use plimsoll_store::directory;
 use plimsoll_tests::bucket::{Bucket, KEY};
 use plimsoll_tests::cli::{Background, Run, command, finish, run, text};
 use plimsoll_tests::clock::Clock;
@@ -286,12 +286,24 @@ fn a_full_disk_fails_a_backup_or_a_restore_and_spoils_nothing() {
 }
 
 #[test]
-fn a_restore_keeps_a_second_one_out_of_its_directory() {
+fn a_restore_does_not_look_at_a_directory_before_it_has_the_lock() {
     let (folder, golden) = (tempfile::tempdir().unwrap(), root().join("tests/golden/backup/format-1"));
-    let _first = Restore::begin(folder.path(), None).unwrap();
+    let _lock = directory::lock(folder.path()).unwrap();
+    fs::create_dir(folder.path().join("ledger")).unwrap();
     let refused = operate(NOWHERE, &["restore", text(&golden), "--data-dir", text(folder.path())]);
     assert!(refused.code != 0 && refused.remarks.contains("in use"), "{refused:?}");
-    assert!(folder.path().join("restoring/fjall").exists());
+    assert!(folder.path().join("ledger").exists());
+}
+
+#[test]
+fn a_bucket_that_refuses_is_reported_in_one_short_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let bucket = Bucket::start(folder.path());
+    let mut list = command(NOWHERE, &["restore", "s3://backups/plimsoll", "--list"]);
+    list.env("AWS_ACCESS_KEY_ID", KEY.split_once(':').unwrap().0).env("AWS_SECRET_ACCESS_KEY", "wrong");
+    list.env_remove("AWS_ENDPOINT_URL_S3").env("AWS_ENDPOINT_URL", format!("http://{}", bucket.address()));
+    let Run { remarks, .. } = finish(list, "");
+    assert!(remarks.matches("SignatureDoesNotMatch").count() == 1 && !remarks.contains('<'), "{remarks}");
 }
 
 #[test]

@@ -45,7 +45,7 @@ const CACHE_BYTES: u64 = 64 << 20;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreError {
-    /// The directory has data already, and was not changed.
+    /// The directory has data already, which was not changed.
     #[error("{} already has data: move it away, or give another data directory", .0.display())]
     NotEmpty(PathBuf),
     /// The events of this tenant are not those that the node had.

@@ -46,6 +46,10 @@ const TOKEN_LENGTH_MIN: usize = 100;
 /// For how long a request is tried again.
 const RETRIED_FOR: Duration = Duration::from_secs(90);
 
+/// How often a node retries: it has other copies, and a client that waits. A backup has neither, and retries for the whole time.
+const NODE_RETRIES_MAX: usize = 3;
+const BACKUP_RETRIES_MAX: usize = 20;
+
 /// Connections that are kept for the next request.
 const KEPT_MAX: usize = 32;
 
@@ -130,10 +134,18 @@ impl BucketOptions {
     /// # Errors
     /// What is wrong with it, or with the authorities of this machine.
     pub fn open(&self, connector: Arc<dyn Connector>) -> Result<Option<Arc<dyn ObjectStore>>, String> {
+        self.open_with(connector, NODE_RETRIES_MAX)
+    }
+
+    fn open_with(
+        &self,
+        connector: Arc<dyn Connector>,
+        max_retries: usize,
+    ) -> Result<Option<Arc<dyn ObjectStore>>, String> {
         let (Some(address), Some((id, secret))) = (&self.address, &self.key) else { return Ok(None) };
         let is_https = address.server.starts_with("https:");
         let https = is_https.then(Https::of_the_system).transpose()?;
-        let retry = RetryConfig { backoff: BackoffConfig::default(), max_retries: 3, retry_timeout: RETRIED_FOR };
+        let retry = RetryConfig { backoff: BackoffConfig::default(), max_retries, retry_timeout: RETRIED_FOR };
         let (secret, token) = secret_and_token(secret.reveal());
         let mut storage = AmazonS3Builder::new()
             .with_endpoint(&address.server)
@@ -163,7 +175,7 @@ pub fn open_bucket(address: &str, region: &str, key: &str) -> Result<(Arc<dyn Ob
     options.set_address(address).map_err(|rule| format!("the address {rule}"))?;
     options.set_region(region).map_err(|rule| format!("the region {rule}"))?;
     options.set_key(key).map_err(|rule| format!("the key {rule}"))?;
-    Ok((options.open(Arc::new(Tcp))?.ok_or("the address is empty")?, options.folder()))
+    Ok((options.open_with(Arc::new(Tcp), BACKUP_RETRIES_MAX)?.ok_or("the address is empty")?, options.folder()))
 }
 
 /// The secret of a key, and the session token after it. A secret may have colons, too.

@@ -3,7 +3,7 @@
 use std::env;
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use object_store::path::Path;
@@ -42,22 +42,34 @@ impl Bucket {
             .store
             .list(Some(&self.path(folder)))
             .map_ok(|object| object.location.filename().unwrap_or_default().to_owned());
-        Ok(names.try_collect().await?)
+        names.try_collect().await.map_err(shortened)
     }
 
     pub(super) async fn get(&self, name: &str) -> Result<Bytes> {
-        Ok(self.store.get(&self.path(name)).await?.bytes().await?)
+        self.store.get(&self.path(name)).await.map_err(shortened)?.bytes().await.map_err(shortened)
     }
 
     pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<()> {
-        Ok(self.store.put(&self.path(name), bytes.into()).await.map(drop)?)
+        self.store.put(&self.path(name), bytes.into()).await.map(drop).map_err(shortened)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<()> {
-        Ok(self.store.delete(&self.path(name)).await?)
+        self.store.delete(&self.path(name)).await.map_err(shortened)
     }
 
     fn path(&self, name: &str) -> Path {
         self.folder.parts().chain(name.split('/').map(Into::into)).collect()
+    }
+}
+
+/// The library repeats the server's XML in each of an error's causes. Its code and message are what helps.
+#[expect(clippy::needless_pass_by_value, reason = "it is given to `map_err`")]
+fn shortened(error: object_store::Error) -> anyhow::Error {
+    let text = error.to_string();
+    let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
+    match (element("Code"), element("Message")) {
+        (Some(code), Some(message)) => anyhow!("the server has answered {code}: {message}"),
+        (Some(code), None) => anyhow!("the server has answered {code}"),
+        (None, _) => anyhow!("{text}"),
     }
 }

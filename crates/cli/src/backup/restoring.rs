@@ -159,9 +159,7 @@ async fn names(repository: &Repository, source: &Location) -> Result<Vec<String>
     let names = repository.names().await.with_context(|| format!("cannot read {source}"))?;
     if names.is_empty() {
         return Err(Failure::Missing {
-            detail: format!(
-                "{source} has no complete backup: it is cut off, or is not what `plimsoll backup` was given"
-            ),
+            detail: format!("{source} has no complete backup: none has finished there, or the file is truncated"),
         });
     }
     Ok(names)
