@@ -92,6 +92,8 @@ fn packages_are_searched_page_by_page_and_a_producer_goes_with_its_last_one() {
     assert_eq!([&first, &second].map(|page| fields(&page["items"], &["name"])), [["manual"], ["Web-site"]]);
     assert_eq!(second["next"], Value::Null);
     assert_eq!(fields(&node.get("/packages?search=%CE%9F%CE%A3").json()["items"], &["name"]), ["ΟΔΟΣΗΜΑ"]);
+    let latest = node.get("/activity?limit=2").json();
+    assert_eq!(fields(&latest["items"], &["name", "state"]), ["manual finalized", "server finalized"]);
     assert_eq!(node.get(&format!("{docs}/provenance")).json()["provenance"]["run"], "7");
 
     assert_eq!(node.get("/producers").json()["items"], json!(["ci/build", "ci/docs"]));

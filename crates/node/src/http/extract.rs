@@ -13,7 +13,7 @@ pub(crate) use body::{
 };
 pub(crate) use condition::{expectation, expected_version, matches_none};
 pub(crate) use json::{from_json, submission};
-pub(crate) use query::{Query, artifact_in_path, name_in_path, segment_in_path, segment_text, time};
+pub(crate) use query::{Query, artifact_in_path, name_in_path, number, segment_in_path, segment_text, time};
 pub(crate) use request_preferences::{
     IDEMPOTENCY_KEY, PLIMSOLL_CONSISTENCY, PREFER, Wait, acknowledgements, command_id, command_id_text, keeps_order,
     preferred_wait, wants_latest,

@@ -123,6 +123,11 @@ impl<'a> Query<'a> {
     }
 }
 
+/// Reads a whole number in a query.
+pub(crate) fn number(text: &str) -> Result<u64, &'static str> {
+    text.parse().map_err(|_| "must be a whole number, from 0 to 2^64 - 1")
+}
+
 /// Reads a time in a query.
 pub(crate) fn time(text: &str) -> Result<UnixNanos, &'static str> {
     UnixNanos::from_rfc3339(text).ok_or("must be a time, as 2027-01-31T00:00:00Z, with a + written as %2B")

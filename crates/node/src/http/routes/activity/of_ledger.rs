@@ -49,7 +49,7 @@ fn may_add(event: &RecordedEvent, seen: &BTreeSet<Identity>) -> bool {
         "directive" | "pull_request" => {
             !seen.contains(&(kind.subject_kind.clone(), kind.subject_id.clone(), None, None))
         }
-        "package" => kind.event_type == "v1.package.finalized",
+        "package" => kind.event_type.ends_with(".finalized"),
         other => matches!(other, "queue" | "environment"),
     }
 }

@@ -27,7 +27,7 @@ use super::incoming_bytes::blobs_of;
 use super::{ledger_of, not_found};
 use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, from_json, read_whole};
+use crate::http::extract::{Query, from_json, number, read_whole};
 use crate::http::response::json;
 use crate::http::routes::problems::{OfBackup, OfBackupReport};
 use crate::last_backup;
@@ -117,7 +117,7 @@ async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Respons
 async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["position", "after"])?;
     let (end, sequence): (Position, u64) =
-        (query.required_as("position", str::parse)?, query.required_as("after", str::parse)?);
+        (query.required_as("position", str::parse)?, query.required_as("after", number)?);
     let page = app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true).await?;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(
@@ -142,7 +142,7 @@ async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Respons
 async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
     let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
-    let mut cursor = Sequence::new(query.required_as("after", str::parse)?);
+    let mut cursor = Sequence::new(query.required_as("after", number)?);
     let mut entries = Vec::new();
     for event in ledger.events(&tenant, cursor, (PAGE_ITEMS, PAGE_BYTES), |event| event.sequence <= up_to)?.events {
         let text = event.text_apart();
@@ -199,7 +199,7 @@ async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Respon
 async fn get_backup_piece(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let query = begin(&app, &head, &["tenant", "digest", "offset"])?;
     let (tenant, offset): (_, u64) =
-        (query.required_as("tenant", TenantId::parse)?, query.required_as("offset", str::parse)?);
+        (query.required_as("tenant", TenantId::parse)?, query.required_as("offset", number)?);
     let blob = ledger_of(&app)?
         .ledger()
         .blob(&tenant, &query.required_as("digest", str::parse)?)?
@@ -250,7 +250,7 @@ fn tenant_at_point<'a>(
     Ok((
         consensus.ledger(),
         query.required_as("tenant", TenantId::parse)?,
-        Sequence::new(query.required_as("up_to", str::parse)?),
+        Sequence::new(query.required_as("up_to", number)?),
     ))
 }
 
