@@ -14,6 +14,18 @@ pub(crate) struct Found {
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
+    pub(crate) p999_ms: f64,
+}
+
+impl Found {
+    /// The figures of one operation in a report of `plimsoll bench`.
+    pub(crate) fn in_report(report: &Value, operation: &str) -> Self {
+        let operations = report["operations"].as_array().expect("a report has operations");
+        let of = operations.iter().find(|found| found["operation"] == operation).expect("what was asked for was done");
+        let figure = |value: &Value| value.as_f64().expect("a number");
+        let [p50_ms, p99_ms, p999_ms] = ["p50", "p99", "p999"].map(|name| figure(&of["latency_us"][name]) / 1_000.0);
+        Self { items: figure(&of["items"]), per_second: figure(&of["items_per_second"]), p50_ms, p99_ms, p999_ms }
+    }
 }
 
 /// Offers so many posts a second to a node, or as many as it takes.
@@ -32,16 +44,7 @@ fn bench(cluster: &Cluster, number: u8, operation: &str, rate: Option<u32>, time
     let mut arguments = vec!["bench", operation, "--seconds", &seconds, "--warmup", "0", "--artifacts", "20000"];
     arguments.extend(rate.iter().map(String::as_str));
     let run = cluster.network.as_client(|| cli::run(&cluster.url(number), &arguments));
-    let report = run.json();
-    let operations = report["operations"].as_array().expect("a report has operations");
-    let of = operations.iter().find(|found| found["operation"] == operation).expect("what was asked for was done");
-    let figure = |value: &Value| value.as_f64().expect("a number");
-    Found {
-        items: figure(&of["items"]),
-        per_second: figure(&of["items_per_second"]),
-        p50_ms: figure(&of["latency_us"]["p50"]) / 1_000.0,
-        p99_ms: figure(&of["latency_us"]["p99"]) / 1_000.0,
-    }
+    Found::in_report(&run.json(), operation)
 }
 
 /// Imports so many new transitions at a node, ten an artifact, each with a ref. Returns how long that took.

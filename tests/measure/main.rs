@@ -4,8 +4,8 @@
 //! $ cargo run --release -p plimsoll-tests --bin measure -- bytes joining
 //! ```
 //!
-//! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `packages` nginx,
-//! `validation` and `where` git, `events` nothing, the others root, iproute2 and iptables.
+//! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `redis` Redis,
+//! `packages` nginx, `validation` and `where` git, `events` nothing, the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -18,6 +18,7 @@ mod load;
 mod packages;
 mod process;
 mod purging;
+mod redis;
 mod table;
 mod validation;
 mod visible;
@@ -32,13 +33,14 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 11] = [
+const MEASURES: [Measure; 12] = [
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
     ("healing", "20,000 facts after a cut, and a peer that stands still", healing::measure),
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
+    ("redis", "durable posts at one node, beside Redis", redis::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
