@@ -26,6 +26,7 @@ use crate::error::{ReadError, WriteError};
 use crate::options::Options;
 use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::head_cache::{self, Heads};
+use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::commit::request::Accepted;
 use crate::projection::commit::staging::{LocatedFact, Removal, Staging, retired_with_history};
 use crate::projection::layout;
@@ -35,10 +36,14 @@ use crate::projection::shared::{Changed, PendingCursor, Shared};
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
 pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 
+/// The filter of keys gets a sixteenth of the memory for heads: by default 3 MiB, which is enough for 12 million facts.
+const FILTER_SHARE: u64 = 16;
+
 /// Owns the write state of a store, and turns groups of writes into batches.
 pub(crate) struct Committer {
     pub(crate) disk: Arc<Disk>,
     pub(crate) state: State,
+    pub(super) filter: KeyFilter,
 }
 
 /// The state between groups. After a failed commit it is ahead of the disk until recovery.
@@ -66,10 +71,11 @@ impl Committer {
         let fingerprint = layout::read_meta(&*engine, layout::FINGERPRINT, v1::decode_fingerprint)?;
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
         let shared = Arc::new(Shared::new(sequence, options.cursor_cache_bytes, identity, ranges));
+        let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         let state = State {
             node: identity.node,
             clock: Clock::resume(identity.node, high_water, options.drift_max),
-            heads: head_cache::cache(options.head_cache_bytes, shared.hasher.clone()),
+            heads: head_cache::cache(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
             options,
             sequence,
             usages: BTreeMap::new(),
@@ -78,7 +84,11 @@ impl Committer {
             shared,
             oldest_retirement: None,
         };
-        Ok(Self { disk: Arc::new(Disk::new(engine, sequence)), state })
+        Ok(Self {
+            disk: Arc::new(Disk::new(engine, sequence)),
+            state,
+            filter: KeyFilter::new(filter_bytes, fingerprint.count),
+        })
     }
 
     /// The time on the wall.
@@ -89,7 +99,7 @@ impl Committer {
     /// Begins a group.
     pub(crate) fn group(&mut self, room: Room) -> Group<'_> {
         let now = self.now();
-        let staging = Staging::over(self.disk.engine());
+        let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
         Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, now }
     }
 

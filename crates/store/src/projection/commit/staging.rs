@@ -14,6 +14,7 @@ use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, S
 
 use crate::engine::{Batch, Direction, Engine, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::layout;
 use crate::projection::packed_facts::{self, Packing};
 
@@ -30,6 +31,8 @@ pub(crate) struct Staging<'a> {
     engine: &'a dyn Engine,
     batch: Batch,
     packing: Packing,
+    /// The writer has one. It learns of each fact that is put here.
+    filter: Option<&'a mut KeyFilter>,
 }
 
 /// A fact that is here, and where.
@@ -49,7 +52,12 @@ pub(crate) struct Removal {
 impl<'a> Staging<'a> {
     /// An empty batch over `engine`.
     pub(crate) fn over(engine: &'a dyn Engine) -> Self {
-        Self { engine, batch: Batch::default(), packing: Packing::default() }
+        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None }
+    }
+
+    /// The same, where the engine is not asked for facts that `filter` excludes.
+    pub(super) fn with_filter(engine: &'a dyn Engine, filter: &'a mut KeyFilter) -> Self {
+        Self { filter: Some(filter), ..Self::over(engine) }
     }
 
     pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
@@ -128,7 +136,7 @@ impl<'a> Staging<'a> {
         id: &TransitionId,
     ) -> Result<Option<LocatedFact>, ReadError> {
         let is_it = |fact: &Fact| fact.transition().is_some_and(|transition| transition.id == *id);
-        self.known(tenant, &FactKey::of_transition(tenant, id).bytes(), is_it)
+        self.known(tenant, FactKey::of_transition(tenant, id), is_it)
     }
 
     /// The one tombstone of an artifact that is kept.
@@ -138,16 +146,19 @@ impl<'a> Staging<'a> {
         artifact: &ArtifactId,
     ) -> Result<Option<LocatedFact>, ReadError> {
         let is_it = |fact: &Fact| matches!(&fact.body, Body::Tombstone(buried) if buried == artifact);
-        self.known(tenant, &FactKey::of_tombstone(tenant, artifact).bytes(), is_it)
+        self.known(tenant, FactKey::of_tombstone(tenant, artifact), is_it)
     }
 
     fn known(
         &self,
         tenant: &TenantId,
-        key: &[u8],
+        key: FactKey,
         is_it: impl Fn(&Fact) -> bool,
     ) -> Result<Option<LocatedFact>, ReadError> {
-        let Some(value) = self.get(Table::Identity, key)? else { return Ok(None) };
+        if self.filter.as_ref().is_some_and(|filter| !filter.may_contain(key)) {
+            return Ok(None);
+        }
+        let Some(value) = self.get(Table::Identity, &key.bytes())? else { return Ok(None) };
         let location = v2::decode_location(&value)?;
         let StoredFact { tenant: owner, fact } = self.fact_at(location)?;
         if owner != *tenant || !is_it(&fact) {
@@ -181,6 +192,9 @@ impl<'a> Staging<'a> {
         let bytes = record.len() as u64;
         let location = self.packing.push(&mut self.batch, sequence, record);
         self.put(Table::Identity, key.bytes().to_vec(), v2::encode_location(location));
+        if let Some(filter) = &mut self.filter {
+            filter.insert(key);
+        }
         (location, bytes)
     }
 

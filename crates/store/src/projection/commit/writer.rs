@@ -107,17 +107,17 @@ impl Writer {
                 self.shared.fail(StoreFailure::Closed);
                 return answer_failed(unsent.decided, StoreFailure::Closed);
             }
-            self.update_fingerprints(CheckpointWhen::Due);
+            self.work_between_groups();
             if cfg!(debug_assertions) {
                 self.committer.check();
             }
         }
     }
 
-    /// Waits for requests, and rebuilds the range fingerprints while there are none. `None` once the store is closed.
+    /// Waits for requests, and rebuilds the range fingerprints and the filter of keys while there are none. `None` once the store is closed.
     async fn next_group(&mut self) -> Option<Vec<Request>> {
-        while self.shared.fingerprints.is_behind() && self.is_idle() {
-            self.update_fingerprints(CheckpointWhen::Due);
+        while (self.shared.fingerprints.is_behind() || self.committer.filter.is_loading()) && self.is_idle() {
+            self.work_between_groups();
         }
         let first = self.queue.recv().await?;
         let mut weight = first.work.weight();
@@ -128,6 +128,14 @@ impl Writer {
             group.push(request);
         }
         Some(group)
+    }
+
+    /// Takes one step with what is rebuilt after a start, and writes a checkpoint if one is due.
+    fn work_between_groups(&mut self) {
+        self.update_fingerprints(CheckpointWhen::Due);
+        if self.shared.failure().is_none() {
+            self.committer.filter.load_slice(self.committer.disk.engine());
+        }
     }
 
     /// Whether background work may run: the store is open and healthy, and no request waits.

@@ -1,0 +1,135 @@
+//! A Bloom filter of the keys of all stored facts, so that the writer need not ask the engine about a new transition id.
+//!
+//! Nearly every id is new, and that is the engine's most expensive lookup: it has to miss in every memtable and every table.
+//!
+//! The filter is only in memory. After a start the writer fills it between groups, in the order of the keys, and it excludes no key that it
+//! has not come to yet. Its size is fixed: the fuller it is, the more lookups go to the engine.
+
+use plimsoll_domain::projection::FactKey;
+
+use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
+
+/// The keys that are loaded in one step, which a write may have to wait for.
+const SLICE_KEYS: usize = if cfg!(test) { 3 } else { 512 };
+
+/// With two bits for each key, the filter still saves nearly half of the lookups. A fuller one is not worth loading.
+const KEYS_PER_WORD_MAX: u64 = 32;
+
+pub(crate) struct KeyFilter {
+    /// The four bits of a key are in one word, so a lookup is one cache miss.
+    words: Box<[u64]>,
+    /// Stored keys from this one on may be missing. `None` once all are loaded.
+    unloaded_from: Option<Vec<u8>>,
+    is_loading: bool,
+}
+
+impl KeyFilter {
+    /// A filter of this size for a store that has so many facts.
+    pub(crate) fn new(bytes: u64, facts: u64) -> Self {
+        let words = (bytes / 8).max(1);
+        Self {
+            words: vec![0; usize::try_from(words).expect("the filter fits in memory")].into(),
+            unloaded_from: Some(Vec::new()),
+            is_loading: facts / words < KEYS_PER_WORD_MAX,
+        }
+    }
+
+    /// Must be called for each key that is written.
+    pub(crate) fn insert(&mut self, key: FactKey) {
+        let (word, bits) = self.place(key);
+        self.words[word] |= bits;
+    }
+
+    /// `false` only if no fact has this key.
+    pub(crate) fn may_contain(&self, key: FactKey) -> bool {
+        let (word, bits) = self.place(key);
+        self.words[word] & bits == bits || self.unloaded_from.as_deref().is_some_and(|from| *from <= key.bytes()[..])
+    }
+
+    /// Whether [`KeyFilter::load_slice`] has work left.
+    pub(crate) const fn is_loading(&self) -> bool {
+        self.is_loading
+    }
+
+    /// Loads the next stored keys. After an error the rest stays unloaded, which costs only time.
+    pub(crate) fn load_slice(&mut self, engine: &dyn Engine) {
+        let Some(from) = self.unloaded_from.clone().filter(|_| self.is_loading) else { return };
+        let rows = engine.scan(Table::Identity, KeyRange::from_key(from), Direction::Forward).take(SLICE_KEYS + 1);
+        match rows.map(|row| Ok(row?.0)).collect::<Result<Vec<_>, EngineError>>() {
+            Ok(keys) => {
+                self.unloaded_from = keys.get(SLICE_KEYS).cloned();
+                self.is_loading = self.unloaded_from.is_some();
+                keys.iter().filter_map(|key| key[..].try_into().ok()).for_each(|key| self.insert(FactKey::new(key)));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot load the filter of transition ids: writes are slower until the next start");
+                self.is_loading = false;
+            }
+        }
+    }
+
+    /// A key is a hash already, so its bytes choose the word and the bits.
+    fn place(&self, key: FactKey) -> (usize, u64) {
+        let [a, b, c, d, first, second, third, fourth, ..] = key.bytes();
+        let bits = [first, second, third, fourth].into_iter().fold(0, |bits, byte| bits | 1 << (byte % 64));
+        (u32::from_le_bytes([a, b, c, d]) as usize % self.words.len(), bits)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use plimsoll_domain::id::{TenantId, TransitionId};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::engine::Batch;
+    use crate::engine::memory::Memory;
+
+    fn key(number: u32) -> FactKey {
+        FactKey::of_transition(&TenantId::parse("acme").unwrap(), &TransitionId::parse(number.to_string()).unwrap())
+    }
+
+    fn store(engine: &Memory, keys: impl IntoIterator<Item = FactKey>) {
+        let mut batch = Batch::default();
+        keys.into_iter().for_each(|key| batch.put(Table::Identity, key.bytes().to_vec(), vec![1]));
+        engine.commit(batch).unwrap();
+    }
+
+    proptest! {
+        /// `None` is a step of loading, and a number is a write.
+        #[test]
+        fn a_stored_key_is_never_excluded(
+            mut stored in prop::collection::vec(any::<u32>(), 0..20),
+            steps in prop::collection::vec(any::<Option<u32>>(), 0..30),
+        ) {
+            let engine = Memory::new();
+            store(&engine, stored.iter().copied().map(key));
+            let mut filter = KeyFilter::new(1_024, stored.len() as u64);
+            for step in steps {
+                if let Some(number) = step {
+                    filter.insert(key(number));
+                    store(&engine, [key(number)]);
+                    stored.push(number);
+                } else {
+                    filter.load_slice(&engine);
+                }
+                prop_assert!(stored.iter().all(|number| filter.may_contain(key(*number))));
+            }
+        }
+    }
+
+    #[test]
+    fn most_new_keys_are_excluded_unless_the_store_is_too_large_for_the_filter() {
+        let engine = Memory::new();
+        store(&engine, (0..1_000).map(key));
+        let excluded = |bytes| {
+            let mut filter = KeyFilter::new(bytes, 1_000);
+            while filter.is_loading() {
+                filter.load_slice(&engine);
+            }
+            (1_000..2_000).filter(|number| !filter.may_contain(key(*number))).count()
+        };
+        assert!(excluded(1_000) > 940, "{}", excluded(1_000));
+        assert_eq!(excluded(200), 0);
+    }
+}
