@@ -296,13 +296,14 @@ fn a_restore_does_not_look_at_a_directory_before_it_has_the_lock() {
 }
 
 #[test]
-fn a_bucket_that_refuses_is_reported_in_one_short_line() {
+fn a_bucket_that_refuses_is_reported_once_and_without_xml() {
     let folder = tempfile::tempdir().unwrap();
     let bucket = Bucket::start(folder.path());
     let mut list = command(NOWHERE, &["restore", "s3://backups/plimsoll", "--list"]);
     list.env("AWS_ACCESS_KEY_ID", KEY.split_once(':').unwrap().0).env("AWS_SECRET_ACCESS_KEY", "wrong");
     list.env_remove("AWS_ENDPOINT_URL_S3").env("AWS_ENDPOINT_URL", format!("http://{}", bucket.address()));
-    let Run { remarks, .. } = finish(list, "");
+    let Run { code, remarks, .. } = finish(list, "");
+    assert!(code != 0 && remarks.len() < 1_000, "{remarks}");
     assert!(remarks.matches("SignatureDoesNotMatch").count() == 1 && !remarks.contains('<'), "{remarks}");
 }
 

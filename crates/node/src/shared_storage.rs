@@ -48,7 +48,7 @@ const RETRIED_FOR: Duration = Duration::from_secs(90);
 
 /// How often a node retries: it has other copies, and a client that waits. A backup has neither, and retries for the whole time.
 const NODE_RETRIES_MAX: usize = 3;
-const BACKUP_RETRIES_MAX: usize = 20;
+const BACKUP_RETRIES_MAX: usize = 1_000;
 
 /// Connections that are kept for the next request.
 const KEPT_MAX: usize = 32;

@@ -20,7 +20,7 @@ pub struct Options {
     /// Bytes of memory for the cursors that were read or written lately: some 300 bytes an artifact.
     pub cursor_cache_bytes: u64,
     /// Bytes of memory for the heads the writer met lately, which it needs to decide the next write: some 500 bytes an
-    /// artifact.
+    /// artifact. A sixteenth of it is for the filter of transition ids.
     pub head_cache_bytes: u64,
     /// Facts one tenant may keep.
     pub tenant_facts_max: u64,

@@ -114,7 +114,8 @@ pub(super) fn node_trouble(nodes: &NodeList) -> Option<(&'static str, &'static s
         "clock-fenced" => {
             ("This node's clock is wrong", "It refuses transitions, and the ages on this page may be wrong.")
         }
-        "not-ready" => ("This node is not ready", "It is catching up or stopping, so changes may be missing here."),
+        "not-ready" => ("This node is not ready", "Changes may be missing here. If this lasts, see its log."),
+        "overloaded" => ("This node has run out of file descriptors", "It refuses transitions."),
         _ => ("This node's store has failed", "It refuses transitions, and changes may be missing here. See its log."),
     })
 }
