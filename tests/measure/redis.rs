@@ -37,6 +37,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let node = Start::on(&folder.path().join("node")).start()?;
     let prepared = cli::run(&node.url, &["bench", "post", "--prepare-only", "--artifacts", ARTIFACTS]);
     assert_eq!(prepared.code, 0, "{prepared:?}");
+    table.at_most("most memory with 100,000 artifacts", 150.0, process::resident_max_mib(node.process_id()), "MiB");
 
     let (mut ratios, mut p999s, mut p999s_of_disk, mut ratios_of_one) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -54,6 +55,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         p999s_of_disk.push(p999_of_syncs(folder.path()).map_err(|error| error.to_string())?);
         ratios_of_one.push(posts(&node, 1).p50_ms / redis.sets(1, REQUESTS_OF_ONE)?.p50_ms);
     }
+    table.row("most memory after these posts, MiB", digits(process::resident_max_mib(node.process_id())));
     table.at_least("posts of 64 connections, against Redis", 0.7, median(ratios), "");
     let of_disk = median(p999s_of_disk);
     table.row("p99.9 of the disk alone, ms", digits(of_disk));

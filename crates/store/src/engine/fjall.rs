@@ -34,16 +34,20 @@
 //!   number, see `engine/fjall/journal_cleanup.rs`.
 //! - A memtable that is done with is freed under a lock that all reads and writes of the keyspace take: see
 //!   `engine/fjall/memtables.rs`.
+//! - A table is synced all at once, and an obsolete file is deleted by the thread that releases it last. Both would stall writes: see
+//!   `engine/fjall/writeback.rs` and `engine/fjall/reclaimer.rs`.
 //!
-//! It owns one thread, which flushes and compacts, and this module two others: one merges, one frees memory.
+//! It owns one thread, which flushes and compacts. Those of this module merge tables, sync them early, and free memory and disk space.
 
 mod compaction;
 mod errors;
 mod journal_cleanup;
 mod journal_sync;
 mod memtables;
+mod reclaimer;
 mod torn_writes;
 mod worker;
+mod writeback;
 
 use std::collections::hash_map::RandomState;
 use std::fs;
@@ -67,6 +71,7 @@ use self::compaction::{Compactor, TABLE_BYTES, merges_from};
 use self::errors::translate;
 use self::journal_sync::Journal;
 use self::memtables::{Memtable, Memtables};
+use self::reclaimer::Reclaimer;
 use self::worker::{Work, Worker};
 use super::reopening::Reopenable;
 use super::{
@@ -133,8 +138,9 @@ struct Files {
     worker: Mutex<Worker>,
     compactor: Compactor,
     journal: Mutex<Journal>,
+    reclaimer: Reclaimer,
     /// Whether a sync failed; nothing is written after.
-    failed: AtomicBool,
+    failed: Arc<AtomicBool>,
     database: Database,
     directory: PathBuf,
 }
@@ -186,7 +192,11 @@ impl Files {
             opened => opened?,
         };
         let memtables = catch_panic(|| Ok(Memtables::begin(active_memtables(&keyspaces))?))?;
-        let compactor = catch_panic(|| Ok(Compactor::begin(database.clone(), keyspaces.clone())?))?;
+        let failed = Arc::default();
+        let reclaimer = Reclaimer::begin(obsolete_files_max(), Arc::clone(&failed))?;
+        let compactor = catch_panic(|| {
+            Ok(Compactor::begin(database.clone(), keyspaces.clone(), reclaimer.clone(), Arc::clone(&failed))?)
+        })?;
         Ok(Self {
             latest: RwLock::new(Arc::new(database.snapshot())),
             memtable_bytes_max: keyspaces.iter().map(|_| memtable_bytes(RandomState::new().hash_one(()))).collect(),
@@ -196,7 +206,8 @@ impl Files {
             worker: Mutex::new(Worker::default()),
             compactor,
             journal: Mutex::new(Journal::open(&path)?),
-            failed: AtomicBool::new(false),
+            reclaimer,
+            failed,
             database,
             directory: directory.to_path_buf(),
         })
@@ -217,11 +228,14 @@ impl Files {
         drop(before);
     }
 
+    /// Fails if a sync has failed, on any thread.
+    fn check_syncs(&self) -> Result<(), EngineError> {
+        if self.failed.load(Ordering::Acquire) { Err(EngineError::failed_before()) } else { Ok(()) }
+    }
+
     fn commit(&self, writes: OwnedWriteBatch) -> Result<(), EngineError> {
         let _committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.failed.load(Ordering::Acquire) {
-            return Err(EngineError::failed_before());
-        }
+        self.check_syncs()?;
         self.make_room()?;
         self.memtables.note(active_memtables(&self.keyspaces));
         writes.commit().map_err(translate)?;
@@ -230,12 +244,10 @@ impl Files {
     }
 
     fn sync(&self) -> Result<(), EngineError> {
-        if self.failed.load(Ordering::Acquire) {
-            return Err(EngineError::failed_before());
-        }
+        self.check_syncs()?;
         let write_out = || self.database.persist(PersistMode::Buffer).map_err(translate);
         write_out()?;
-        let synced = self.journal.lock().unwrap_or_else(PoisonError::into_inner).sync();
+        let synced = self.journal.lock().unwrap_or_else(PoisonError::into_inner).sync(&self.reclaimer);
         // The worker may have met a failure meanwhile.
         synced.and_then(|()| write_out()).inspect_err(|_| self.failed.store(true, Ordering::Release))
     }
@@ -363,6 +375,7 @@ impl Engine for Fjall {
     fn check(&self) -> Result<(), EngineError> {
         let files = self.files.files()?;
         catch_panic(|| {
+            files.check_syncs()?;
             files.tidy();
             files.check_worker()
         })
@@ -423,7 +436,7 @@ fn open_database(path: &Path, options: EngineOptions, plane: Plane) -> Result<(D
         .cache_size(options.cache_bytes)
         .worker_threads(1)
         .max_journaling_size(JOURNAL_BYTES_MAX)
-        .max_cached_files(Some(open_files_max()))
+        .max_cached_files(Some(open_files_max() - obsolete_files_max()))
         .open()
         .map_err(translate)?;
     let keyspace = |table: &Table| database.keyspace(table.name(), keyspace_options).map_err(translate);
@@ -434,6 +447,11 @@ fn open_database(path: &Path, options: EngineOptions, plane: Plane) -> Result<(D
 fn open_files_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
     limit.map_or(OPEN_FILES_MAX, |limit| OPEN_FILES_MAX.min(limit / 4))
+}
+
+/// The reclaimer's part of the open files. Usually 32: the inputs of a large compaction, and the full journals.
+fn obsolete_files_max() -> usize {
+    open_files_max() / 8
 }
 
 /// Of each keyspace the memtable that takes the writes.

@@ -4,6 +4,8 @@
 //! out, and commits wait. Two workers would do, but the first of them asks itself without a pause whether the second is done. So the
 //! merges are done here, by fjall's own rules, earlier than the worker would do them, which then finds none to do.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -13,6 +15,8 @@ use ::fjall::compaction::Leveled;
 use ::fjall::{AbstractTree as _, Database, Keyspace};
 
 use super::errors::translate_lsm;
+use super::reclaimer::Reclaimer;
+use super::writeback;
 use crate::engine::{EngineError, catch_panic};
 
 /// The size of compacted tables: small, so that no compaction takes long or needs much space.
@@ -38,12 +42,18 @@ impl Compactor {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub(super) fn begin(database: Database, keyspaces: Vec<Keyspace>) -> std::io::Result<Self> {
+    pub(super) fn begin(
+        database: Database,
+        keyspaces: Vec<Keyspace>,
+        reclaimer: Reclaimer,
+        sync_failed: Arc<AtomicBool>,
+    ) -> std::io::Result<Self> {
         let (wake, woken) = mpsc::sync_channel(1);
         let failure = Arc::<Mutex<Option<EngineError>>>::default();
         let failed = Arc::clone(&failure);
+        let merger = Merger { database, keyspaces, reclaimer, sync_failed, woken };
         let work = move || {
-            if let Err(error) = catch_panic(|| run(&database, &keyspaces, &woken)) {
+            if let Err(error) = catch_panic(|| merger.run()) {
                 *failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
             }
         };
@@ -85,33 +95,56 @@ pub(super) fn merges_from(keyspace: &Keyspace) -> u8 {
     threshold.and_then(|(_, value)| value.first().copied()).unwrap_or(MERGES_FROM).min(MERGES_FROM)
 }
 
-fn run(database: &Database, keyspaces: &[Keyspace], woken: &Receiver<()>) -> Result<(), EngineError> {
-    let strategy =
-        |keyspace| Leveled::default().with_table_target_size(TABLE_BYTES).with_l0_threshold(merges_from(keyspace));
-    while woken.recv().is_ok() {
+/// The state of the thread.
+struct Merger {
+    database: Database,
+    keyspaces: Vec<Keyspace>,
+    reclaimer: Reclaimer,
+    sync_failed: Arc<AtomicBool>,
+    woken: Receiver<()>,
+}
+
+impl Merger {
+    fn run(&self) -> Result<(), EngineError> {
+        while self.woken.recv().is_ok() {
+            writeback::during(&self.keyspaces, &self.sync_failed, || self.merge_until_idle())?;
+        }
+        Ok(())
+    }
+
+    /// Returns when nothing is left to merge or to flush, or the engine closes.
+    fn merge_until_idle(&self) -> Result<(), EngineError> {
         loop {
-            // The keyspace that would stall commits first.
-            let mut behind: Vec<&Keyspace> = keyspaces.iter().collect();
-            behind.sort_by_key(|keyspace| std::cmp::Reverse(keyspace.l0_table_count()));
-            let mut has_merged = false;
-            for keyspace in behind {
-                let before = keyspace.tree.current_version().id();
-                let watermark = database.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-                keyspace.tree.compact(Arc::new(strategy(keyspace)), watermark).map_err(translate_lsm)?;
-                if keyspace.tree.current_version().id() != before {
-                    has_merged = true;
-                    break;
-                }
-            }
-            let is_writing_out = || keyspaces.iter().any(|keyspace| keyspace.sealed_memtable_count() > 0);
-            if !has_merged && !is_writing_out() {
-                break;
+            let has_merged = self.merge_once()?;
+            if !has_merged && self.keyspaces.iter().all(|keyspace| keyspace.sealed_memtable_count() == 0) {
+                return Ok(());
             }
             let pause = if has_merged { Duration::ZERO } else { LOOK_EVERY };
-            if let Err(RecvTimeoutError::Disconnected) = woken.recv_timeout(pause) {
+            if let Err(RecvTimeoutError::Disconnected) = self.woken.recv_timeout(pause) {
                 return Ok(());
             }
         }
     }
-    Ok(())
+
+    /// Merges tables of the keyspace that would stall commits first. Returns whether any keyspace has changed.
+    fn merge_once(&self) -> Result<bool, EngineError> {
+        let mut behind: Vec<&Keyspace> = self.keyspaces.iter().collect();
+        behind.sort_by_key(|keyspace| std::cmp::Reverse(keyspace.l0_table_count()));
+        for keyspace in behind {
+            let strategy =
+                Leveled::default().with_table_target_size(TABLE_BYTES).with_l0_threshold(merges_from(keyspace));
+            // This version keeps the inputs from being deleted before the reclaimer has them.
+            let before = keyspace.tree.current_version();
+            let watermark = self.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
+            keyspace.tree.compact(Arc::new(strategy), watermark).map_err(translate_lsm)?;
+            let after = keyspace.tree.current_version();
+            if after.id() != before.id() {
+                let live: BTreeSet<_> = after.iter_tables().map(|table| table.metadata.id).collect();
+                let inputs = before.iter_tables().filter(|table| !live.contains(&table.metadata.id));
+                inputs.for_each(|table| self.reclaimer.hold_table(&table.path));
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }

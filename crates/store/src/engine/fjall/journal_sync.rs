@@ -4,8 +4,10 @@
 //! worker could get the error, and the sync that a client waits for would succeed.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 
+use super::reclaimer::Reclaimer;
 use crate::engine::EngineError;
 
 /// The newest journal. fjall numbers them, and syncs one before it makes the next.
@@ -18,15 +20,16 @@ pub(super) struct Journal {
 impl Journal {
     pub(super) fn open(folder: &Path) -> Result<Self, EngineError> {
         let (path, number) = newest(folder)?;
-        Ok(Self { folder: folder.to_path_buf(), number, file: File::open(path)? })
+        Ok(Self { folder: folder.to_path_buf(), number, file: open(&path)? })
     }
 
-    /// Makes all durable that is in the journals by now.
-    pub(super) fn sync(&mut self) -> Result<(), EngineError> {
+    /// Makes all durable that is in the journals by now, and hands full ones to `reclaimer`.
+    pub(super) fn sync(&mut self, reclaimer: &Reclaimer) -> Result<(), EngineError> {
         self.file.sync_data()?;
         while journal(&self.folder, self.number + 1).try_exists()? {
+            let next = open(&journal(&self.folder, self.number + 1))?;
+            reclaimer.hold(journal(&self.folder, self.number), std::mem::replace(&mut self.file, next));
             self.number += 1;
-            self.file = File::open(journal(&self.folder, self.number))?;
             self.file.sync_data()?;
         }
         Ok(())
@@ -44,6 +47,11 @@ pub(super) fn newest(folder: &Path) -> Result<(PathBuf, u64), EngineError> {
         }
     }
     Ok((journal(folder, newest), newest))
+}
+
+/// Only the reclaimer uses the write access, after the journal is deleted.
+fn open(journal: &Path) -> io::Result<File> {
+    File::options().write(true).open(journal)
 }
 
 fn journal(folder: &Path, number: u64) -> PathBuf {

@@ -1,0 +1,215 @@
+//! Frees the disk space of obsolete tables and journals on a background thread, a few megabytes at a time.
+//!
+//! fjall deletes a file on whichever thread releases it last, often the writer, and under a lock that reads need too. Freeing its blocks
+//! takes about a millisecond for each megabyte where the file system discards them, and syncs wait meanwhile. But blocks are freed only
+//! when the last descriptor is closed. So this keeps a descriptor of each file that fjall is going to delete, and truncates the file in
+//! steps once it has no name any more. Another process that still has it open sees it shrink.
+//!
+//! For a file that is not held here, fjall's deletion is only slower: journals from before the start, and tables that fjall's own worker
+//! has merged.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::thread;
+use std::time::Duration;
+
+/// How often to check whether fjall has deleted a file.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The bytes that are freed at once, and the pause after them in which the journal has the disk.
+const STEP_BYTES: u64 = 2 << 20;
+const STEP_PAUSE: Duration = Duration::from_millis(2);
+
+type Held = Mutex<Vec<Obsolete>>;
+
+/// Dropping the last clone closes the files that wait, and ends the thread.
+#[derive(Clone)]
+pub(super) struct Reclaimer {
+    held: Arc<Held>,
+    files_max: usize,
+}
+
+impl Reclaimer {
+    /// Starts the thread, which sets `sync_failed` if it cannot sync a directory.
+    pub(super) fn begin(files_max: usize, sync_failed: Arc<AtomicBool>) -> io::Result<Self> {
+        let held = Arc::default();
+        let watched = Arc::downgrade(&held);
+        thread::Builder::new().name("plimsoll-trunc".to_owned()).spawn(move || run(&watched, &sync_failed))?;
+        Ok(Self { held, files_max })
+    }
+
+    /// Keeps a table open until it is deleted, unless too many files are held already.
+    pub(super) fn hold_table(&self, path: &Path) {
+        if lock(&self.held).len() < self.files_max
+            && let Ok(file) = File::options().write(true).open(path)
+        {
+            self.hold(path.to_path_buf(), file);
+        }
+    }
+
+    /// Keeps `file`, which is open for writing, until `path` is deleted. There is no limit: journals are few, and the slowest to free.
+    pub(super) fn hold(&self, path: PathBuf, file: File) {
+        lock(&self.held).push(Obsolete { path, file });
+    }
+}
+
+fn run(held: &Weak<Held>, sync_failed: &AtomicBool) {
+    while let Some(next) = held.upgrade().map(|held| take_deleted(&held)) {
+        match next.map(|deleted| deleted.truncate(sync_failed)) {
+            None => thread::sleep(POLL_INTERVAL),
+            Some(Ok(())) => {}
+            Some(Err(error)) => tracing::warn!(%error, "cannot free a deleted file in steps: it is freed at once"),
+        }
+    }
+}
+
+fn take_deleted(held: &Held) -> Option<Obsolete> {
+    let mut held = lock(held);
+    let deleted = held.iter().position(|obsolete| !obsolete.path.exists())?;
+    Some(held.remove(deleted))
+}
+
+fn lock(held: &Held) -> MutexGuard<'_, Vec<Obsolete>> {
+    held.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A file that fjall is going to delete.
+struct Obsolete {
+    path: PathBuf,
+    file: File,
+}
+
+impl Obsolete {
+    /// Truncates the file in steps, unless it still has a name, such as an operator's hard link.
+    fn truncate(self, sync_failed: &AtomicBool) -> io::Result<()> {
+        let metadata = self.file.metadata()?;
+        if metadata.nlink() > 0 || metadata.len() <= STEP_BYTES {
+            return Ok(());
+        }
+        // A power cut must not bring the name back for a part of the file. An error here fails the engine, as it may concern a new file
+        // in the same directory, and fjall's own sync would not report it again.
+        let directory = File::open(self.path.parent().unwrap_or(&self.path))?;
+        if let Err(error) = directory.sync_all() {
+            tracing::error!(%error, "cannot sync a directory of the storage engine");
+            sync_failed.store(true, Ordering::Release);
+            return Ok(());
+        }
+        for step in (0..metadata.len().div_ceil(STEP_BYTES)).rev() {
+            self.file.set_len(step * STEP_BYTES)?;
+            thread::sleep(STEP_PAUSE);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::time::Instant;
+
+    use ::fjall::{AbstractTree as _, Keyspace};
+    use xxhash_rust::xxh3::xxh3_64;
+
+    use super::*;
+    use crate::engine::fjall::Fjall;
+    use crate::engine::{Batch, Engine as _, EngineOptions, Table};
+
+    /// Some seconds of work, on the slowest machine.
+    const WORK_MAX: Duration = Duration::from_secs(300);
+
+    fn held(reclaimer: &Reclaimer) -> Vec<PathBuf> {
+        lock(&reclaimer.held).iter().map(|obsolete| obsolete.path.clone()).collect()
+    }
+
+    #[track_caller]
+    fn repeat_until(is_done: impl Fn() -> bool, mut step: impl FnMut()) {
+        let begun = Instant::now();
+        while !is_done() {
+            assert!(begun.elapsed() < WORK_MAX);
+            step();
+        }
+    }
+
+    fn write(engine: &Fjall, table: Table, value: &[u8]) {
+        let mut batch = Batch::default();
+        batch.put(table, b"key".to_vec(), value.to_vec());
+        engine.commit(batch).unwrap();
+        engine.sync().unwrap();
+    }
+
+    fn flush(keyspace: &Keyspace) {
+        keyspace.rotate_memtable().unwrap();
+        repeat_until(|| keyspace.sealed_memtable_count() == 0, || thread::sleep(STEP_PAUSE));
+    }
+
+    #[test]
+    fn only_a_held_file_without_any_name_is_truncated() {
+        let folder = tempfile::tempdir().unwrap();
+        let paths = ["kept", "linked", "renamed", "deleted", "too many"].map(|name| folder.path().join(name));
+        let files = paths.each_ref().map(|path| File::create(path).unwrap());
+        let (reclaimer, bytes) = (Reclaimer::begin(4, Arc::default()).unwrap(), 2 * STEP_BYTES + 1);
+        for (path, file) in paths.iter().zip(&files) {
+            file.set_len(bytes).unwrap();
+            reclaimer.hold_table(path);
+        }
+        assert_eq!(held(&reclaimer), paths[..4]);
+        let [_, linked, renamed, deleted, _] = &paths;
+        fs::hard_link(linked, folder.path().join("copy")).unwrap();
+        fs::remove_file(linked).unwrap();
+        fs::rename(renamed, folder.path().join("elsewhere")).unwrap();
+        fs::remove_file(deleted).unwrap();
+        let lengths = || files.each_ref().map(|file| file.metadata().unwrap().len());
+        repeat_until(|| lengths()[3] == 0 && held(&reclaimer) == paths[..1], || thread::sleep(STEP_PAUSE));
+        assert_eq!(lengths(), [bytes, bytes, bytes, 0, bytes]);
+    }
+
+    #[test]
+    fn the_inputs_of_a_merge_are_held() {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
+        let files = engine.files.files().unwrap();
+        let keyspace = files.keyspace(Table::Head);
+        // They keep fjall from deleting the tables.
+        let mut versions = Vec::new();
+        let add_table = || {
+            write(&engine, Table::Head, b"value");
+            flush(keyspace);
+            versions.push(keyspace.tree.current_version());
+            files.compactor.wake();
+        };
+        repeat_until(|| !held(&files.reclaimer).is_empty(), add_table);
+        let held = held(&files.reclaimer);
+        assert!(keyspace.tree.current_version().iter_tables().all(|live| !held.contains(&live.path)), "{held:?}");
+    }
+
+    #[test]
+    fn a_full_journal_is_held_and_truncated_after_its_deletion() {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = folder.path().join("fjall");
+        let engine = Fjall::open(&directory, EngineOptions { cache_bytes: 1 << 20 }).unwrap();
+        let files = engine.files.files().unwrap();
+        // This row is not flushed, which keeps fjall from deleting the journal.
+        write(&engine, Table::Meta, b"value");
+        let incompressible: Vec<u8> =
+            (0..1 << 18).flat_map(|at: u64| xxh3_64(&at.to_le_bytes()).to_le_bytes()).collect();
+        let second = directory.join("database/1.jnl");
+        repeat_until(|| second.exists(), || write(&engine, Table::Log, &incompressible));
+        engine.sync().unwrap();
+        let first = directory.join("database/0.jnl");
+        assert!(held(&files.reclaimer).contains(&first));
+
+        let first = File::open(first).unwrap();
+        let flush_all = || {
+            for table in [Table::Meta, Table::Log] {
+                write(&engine, table, b"value");
+                flush(files.keyspace(table));
+            }
+        };
+        repeat_until(|| first.metadata().unwrap().nlink() == 0, flush_all);
+        repeat_until(|| first.metadata().unwrap().len() == 0, || thread::sleep(STEP_PAUSE));
+    }
+}
