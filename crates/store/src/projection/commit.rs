@@ -7,7 +7,7 @@ pub(crate) mod committer;
 pub(crate) mod engine_recovery;
 mod head_cache;
 pub(crate) mod held_back;
-mod key_filter;
+pub(crate) mod key_filter;
 pub(crate) mod losing_contents;
 mod peer_facts;
 mod purge;

@@ -2,12 +2,13 @@
 
 use std::sync::atomic::AtomicUsize;
 
-use plimsoll_domain::projection::{Body, Fact};
+use plimsoll_domain::projection::{Body, Fact, FactKey};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 
 use super::*;
 use crate::engine::EngineError;
+use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::commit::request::Delivery;
 
 /// Reads until the one that fails; 0 when there is none to come.
@@ -138,4 +139,15 @@ async fn a_purge_that_cannot_be_finished_goes_on_later() {
             return assert!(nth > 5, "heads, facts, packs and usage are read");
         }
     }
+}
+
+/// Otherwise the retry of a transition whose id was not loaded would be stored again.
+#[test]
+fn a_filter_that_cannot_be_loaded_excludes_no_key() {
+    let (engine, countdown) = flaky();
+    let mut filter = KeyFilter::new(1_024, 0);
+    countdown.store(1, Ordering::SeqCst);
+    filter.load_slice(&*engine);
+    assert!(!filter.is_loading());
+    assert!([0, 0x80, 0xff].into_iter().all(|byte| filter.may_contain(FactKey::new([byte; 16]))));
 }

@@ -18,20 +18,32 @@ const KEYS_PER_WORD_MAX: u64 = 32;
 pub(crate) struct KeyFilter {
     /// The four bits of a key are in one word, so a lookup is one cache miss.
     words: Box<[u64]>,
-    /// Stored keys from this one on may be missing. `None` once all are loaded.
-    unloaded_from: Option<Vec<u8>>,
-    is_loading: bool,
+    loading: Loading,
+}
+
+/// Which of the stored keys the filter has.
+enum Loading {
+    /// Those before this one.
+    From(Vec<u8>),
+    Complete,
+    /// The filter excludes no key until the next start.
+    Abandoned,
 }
 
 impl KeyFilter {
-    /// A filter of this size for a store that has so many facts.
+    /// Allocates `bytes`, and skips loading if the store has too many facts.
     pub(crate) fn new(bytes: u64, facts: u64) -> Self {
         let words = (bytes / 8).max(1);
-        Self {
-            words: vec![0; usize::try_from(words).expect("the filter fits in memory")].into(),
-            unloaded_from: Some(Vec::new()),
-            is_loading: facts / words < KEYS_PER_WORD_MAX,
-        }
+        let loading = if facts / words < KEYS_PER_WORD_MAX {
+            Loading::From(Vec::new())
+        } else {
+            tracing::info!(
+                facts,
+                "too many facts for the filter of transition ids: more `cache_mib` would speed up writes"
+            );
+            Loading::Abandoned
+        };
+        Self { words: vec![0; usize::try_from(words).expect("the filter fits in memory")].into(), loading }
     }
 
     /// Must be called for each key that is written.
@@ -43,27 +55,32 @@ impl KeyFilter {
     /// `false` only if no fact has this key.
     pub(crate) fn may_contain(&self, key: FactKey) -> bool {
         let (word, bits) = self.place(key);
-        self.words[word] & bits == bits || self.unloaded_from.as_deref().is_some_and(|from| *from <= key.bytes()[..])
+        let is_loaded = match &self.loading {
+            Loading::From(next) => key.bytes()[..] < next[..],
+            Loading::Complete => true,
+            Loading::Abandoned => false,
+        };
+        !is_loaded || self.words[word] & bits == bits
     }
 
     /// Whether [`KeyFilter::load_slice`] has work left.
     pub(crate) const fn is_loading(&self) -> bool {
-        self.is_loading
+        matches!(self.loading, Loading::From(_))
     }
 
-    /// Loads the next stored keys. After an error the rest stays unloaded, which costs only time.
+    /// Loads the next stored keys. An error ends the loading: a retry would spin on a damaged table.
     pub(crate) fn load_slice(&mut self, engine: &dyn Engine) {
-        let Some(from) = self.unloaded_from.clone().filter(|_| self.is_loading) else { return };
-        let rows = engine.scan(Table::Identity, KeyRange::from_key(from), Direction::Forward).take(SLICE_KEYS + 1);
+        let Loading::From(next) = &self.loading else { return };
+        let rows =
+            engine.scan(Table::Identity, KeyRange::from_key(next.clone()), Direction::Forward).take(SLICE_KEYS + 1);
         match rows.map(|row| Ok(row?.0)).collect::<Result<Vec<_>, EngineError>>() {
             Ok(keys) => {
-                self.unloaded_from = keys.get(SLICE_KEYS).cloned();
-                self.is_loading = self.unloaded_from.is_some();
+                self.loading = keys.get(SLICE_KEYS).cloned().map_or(Loading::Complete, Loading::From);
                 keys.iter().filter_map(|key| key[..].try_into().ok()).for_each(|key| self.insert(FactKey::new(key)));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot load the filter of transition ids: writes are slower until the next start");
-                self.is_loading = false;
+                self.loading = Loading::Abandoned;
             }
         }
     }

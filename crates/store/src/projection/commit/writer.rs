@@ -133,6 +133,9 @@ impl Writer {
     /// Takes one step with what is rebuilt after a start, and writes a checkpoint if one is due.
     fn work_between_groups(&mut self) {
         self.update_fingerprints(CheckpointWhen::Due);
+        if !self.committer.filter.is_loading() {
+            return;
+        }
         // The filter must not read an engine that is being recovered.
         let _write_lock = self.committer.disk.write_lock();
         if self.shared.failure().is_none() {
