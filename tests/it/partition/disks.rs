@@ -121,6 +121,7 @@ fn serves_reads_only(cluster: &Cluster, history: &History, number: u8) {
 #[track_caller]
 fn says_that_its_disk_is_full(cluster: &Cluster, number: u8) {
     assert_eq!(readiness(cluster, number), (200, "urn:plimsoll:problem:disk-full".into()));
+    assert_eq!(cluster.get(number, "/nodes")["refusal"], "disk-full");
 }
 
 /// The others do not wait for it, and it catches up by itself once there is room.

@@ -210,8 +210,8 @@ impl Ledger {
             Text::Within(text) => return Ok(Arc::clone(text)),
             Text::Apart { digest, .. } => digest,
         };
-        let whole = self.complete_text_parts(tenant, digest)?.and_then(|parts| String::from_utf8(joined(&parts)).ok());
-        whole.map(Into::into).ok_or(LedgerError::Text(*digest))
+        let whole = Some(joined(&self.text_parts(tenant, digest)?)).filter(|whole| Digest::of(whole) == *digest);
+        whole.and_then(|whole| String::from_utf8(whole).ok()).map(Into::into).ok_or(LedgerError::Text(*digest))
     }
 
     /// Whether a long text is here, whole.

@@ -30,7 +30,7 @@ pub use log::{
     encode_log_entry, encode_log_place, encode_seat, row_hash,
 };
 pub(crate) use log::{BallotV1, FormerV1, LogEntryV1, PlaceV1, SeatsV1};
-pub use payload::{EventError, EventKind, QUEUE_SUBJECT};
+pub use payload::{EventError, EventKind, PACKAGE_FINALIZED, QUEUE_SUBJECT};
 pub use row::{decode_row, encode_row};
 
 const SCHEMA: u8 = 1;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{NodeList, NodeSummary};
+use plimsoll_wire::problem::Kind;
 
 use super::context::Context;
 use super::{links, parts, words};
@@ -107,15 +108,16 @@ pub(super) fn freshness(nodes: &NodeList) -> String {
 
 /// Why this node refuses transitions, and what that means for the reader.
 pub(super) fn node_trouble(nodes: &NodeList) -> Option<(&'static str, &'static str)> {
-    Some(match nodes.refusal.as_deref()? {
-        "disk-full" => {
+    let refusal = nodes.refusal.as_deref()?;
+    Some(match Kind::ALL.iter().find(|kind| kind.name() == refusal) {
+        Some(Kind::DiskFull) => {
             ("This node's disk is full", "It refuses writes, and falls behind the other nodes until there is room.")
         }
-        "clock-fenced" => {
+        Some(Kind::ClockFenced) => {
             ("This node's clock is wrong", "It refuses transitions, and the ages on this page may be wrong.")
         }
-        "not-ready" => ("This node is not ready", "Changes may be missing here. If this lasts, see its log."),
-        "overloaded" => ("This node has run out of file descriptors", "It refuses transitions."),
+        Some(Kind::NotReady) => ("This node is not ready", "Changes may be missing here. If this lasts, see its log."),
+        Some(Kind::Overloaded) => ("This node has run out of file descriptors", "It refuses transitions."),
         _ => ("This node's store has failed", "It refuses transitions, and changes may be missing here. See its log."),
     })
 }

@@ -35,6 +35,9 @@ const ENVIRONMENT_DELETED: &str = "v1.environment.deleted";
 const ALL: [&str; 9] =
     [FOUND_DONE, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED, DEPLOYED, ENVIRONMENT_DELETED];
 
+/// The type of the event that finalizes a package.
+pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
+
 /// The field that names a long text.
 pub(super) const TEXT_APART: &str = "goal_digest";
 

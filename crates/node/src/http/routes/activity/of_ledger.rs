@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, environment
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::Activity;
-use plimsoll_wire::record::ledger::RecordedEvent;
+use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
 
 use crate::validation::logs::PRODUCER;
 
@@ -42,14 +42,14 @@ pub(super) fn latest(
 /// What tells items apart: kind, name, commit and package.
 type Identity = (String, String, Option<String>, Option<String>);
 
-/// Whether an event's payload is worth decoding, which costs ten times as much as reading the event.
+/// Whether an event's payload is worth decoding, which costs more than reading the event.
 fn may_add(event: &RecordedEvent, seen: &BTreeSet<Identity>) -> bool {
     let kind = &event.kind;
     match &*kind.subject_kind {
         "directive" | "pull_request" => {
             !seen.contains(&(kind.subject_kind.clone(), kind.subject_id.clone(), None, None))
         }
-        "package" => kind.event_type.ends_with(".finalized"),
+        "package" => kind.event_type == PACKAGE_FINALIZED,
         other => matches!(other, "queue" | "environment"),
     }
 }

@@ -19,7 +19,7 @@ pub(super) const CREATED: &str = "v1.package.created";
 pub(super) const INGESTED: &str = "v1.file.ingested";
 /// As [`INGESTED`], of a file that is a program. Programs that do not know the field must not pass over it.
 pub(super) const INGESTED_EXECUTABLE: &str = "v2.file.ingested";
-pub(super) const FINALIZED: &str = "v1.package.finalized";
+pub(super) const FINALIZED: &str = super::PACKAGE_FINALIZED;
 pub(super) const EXTENDED: &str = "v1.retention.extended";
 pub(super) const HELD: &str = "v1.retention.held";
 pub(super) const RELEASED: &str = "v1.retention.released";
