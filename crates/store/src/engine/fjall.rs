@@ -449,7 +449,7 @@ fn open_files_max() -> usize {
     limit.map_or(OPEN_FILES_MAX, |limit| OPEN_FILES_MAX.min(limit / 4))
 }
 
-/// The reclaimer's part of the open files. Usually 32: the inputs of a large compaction, and the full journals.
+/// The reclaimer's part of the open files. Usually 32, which is enough for the inputs of a large compaction.
 fn obsolete_files_max() -> usize {
     open_files_max() / 8
 }
