@@ -1,8 +1,11 @@
 //! The commands of the binary, as a shell runs them.
 
-use std::io::{BufRead, BufReader, Write};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::thread;
 
 use serde_json::Value;
 
@@ -105,6 +108,15 @@ impl Background {
         let mut process = piped.spawn().expect("the binary can be started");
         let output = BufReader::new(process.stdout.take().expect("piped"));
         Self { process, output }
+    }
+
+    /// Discards what it prints from now on. If nobody reads, it blocks once the pipe is full.
+    ///
+    /// # Panics
+    /// If no descriptor is left.
+    pub fn discard_output(&self) {
+        let mut output = File::from(self.output.get_ref().as_fd().try_clone_to_owned().expect("a descriptor is left"));
+        thread::spawn(move || io::copy(&mut output, &mut io::sink()));
     }
 
     /// The next line it prints; `None` once it has ended.

@@ -48,7 +48,8 @@ impl Builds {
     /// Commits and builds while something happens, and then until a good head is green.
     pub(super) fn meanwhile(&self, cluster: &Cluster, happens: impl FnOnce()) {
         let urls: Vec<String> = cluster.numbers().map(|number| cluster.url(number)).collect();
-        let _worker = cluster.network.as_client(|| Background::start(self.trunk.worker_at(&urls, BUILD)));
+        let worker = cluster.network.as_client(|| Background::start(self.trunk.worker_at(&urls, BUILD)));
+        worker.discard_output();
         thread::scope(|scope| {
             scope.spawn(|| {
                 let titles = ["good", "good", "broken"].into_iter().cycle();
