@@ -44,6 +44,7 @@ mod errors;
 mod journal_cleanup;
 mod journal_sync;
 mod memtables;
+mod open_files;
 mod reclaimer;
 mod torn_writes;
 mod worker;
@@ -64,8 +65,6 @@ use ::fjall::config::PartitioningPolicy;
 use ::fjall::{
     AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable, Snapshot,
 };
-
-use rustix::process::{Resource, getrlimit};
 
 use self::compaction::{Compactor, TABLE_BYTES, merges_from};
 use self::errors::translate;
@@ -97,9 +96,6 @@ const JOURNAL_BYTES: u64 = 64 * 1024 * 1024;
 /// Bytes of journals that are full but still needed, above which fjall flushes the keyspaces that need them. Opening
 /// reads all of them.
 const JOURNAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
-
-/// The most files that stay open, limited to a quarter of the process's descriptors. A compaction opens more.
-const OPEN_FILES_MAX: usize = 256;
 
 /// Filters and indexes of tables are read in pieces of 4 KiB, but for those of level zero, which are small and stay in memory. By
 /// fjall's own policy they are whole up to level two: a megabyte for each table of 64 MiB, which no cache of a few keeps. Each
@@ -193,7 +189,7 @@ impl Files {
         };
         let memtables = catch_panic(|| Ok(Memtables::begin(active_memtables(&keyspaces))?))?;
         let failed = Arc::default();
-        let reclaimer = Reclaimer::begin(obsolete_files_max(), Arc::clone(&failed))?;
+        let reclaimer = Reclaimer::begin(open_files::obsolete_max(), Arc::clone(&failed))?;
         let compactor = catch_panic(|| {
             Ok(Compactor::begin(database.clone(), keyspaces.clone(), reclaimer.clone(), Arc::clone(&failed))?)
         })?;
@@ -436,22 +432,12 @@ fn open_database(path: &Path, options: EngineOptions, plane: Plane) -> Result<(D
         .cache_size(options.cache_bytes)
         .worker_threads(1)
         .max_journaling_size(JOURNAL_BYTES_MAX)
-        .max_cached_files(Some(open_files_max() - obsolete_files_max()))
+        .max_cached_files(Some(open_files::cached_max()))
         .open()
         .map_err(translate)?;
     let keyspace = |table: &Table| database.keyspace(table.name(), keyspace_options).map_err(translate);
     let keyspaces = plane.tables().iter().map(keyspace).collect::<Result<_, _>>()?;
     Ok((database, keyspaces))
-}
-
-fn open_files_max() -> usize {
-    let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
-    limit.map_or(OPEN_FILES_MAX, |limit| OPEN_FILES_MAX.min(limit / 4))
-}
-
-/// The reclaimer's part of the open files. Usually 32, which is enough for the inputs of a large compaction.
-fn obsolete_files_max() -> usize {
-    open_files_max() / 8
 }
 
 /// Of each keyspace the memtable that takes the writes.
