@@ -110,7 +110,7 @@ impl Background {
         Self { process, output }
     }
 
-    /// Discards what it prints from now on. If nobody reads, it blocks once the pipe is full.
+    /// Drains its stdout from now on, so that it does not block on a full pipe.
     ///
     /// # Panics
     /// If no descriptor is left.

@@ -56,8 +56,7 @@ impl Problem {
     /// The kind, where this version knows it.
     #[must_use]
     pub fn known_kind(&self) -> Option<Kind> {
-        let name = self.kind.strip_prefix(TYPE_PREFIX)?;
-        Kind::ALL.iter().copied().find(|kind| kind.name() == name)
+        Kind::from_name(self.kind.strip_prefix(TYPE_PREFIX)?)
     }
 }
 
@@ -77,6 +76,12 @@ macro_rules! kinds {
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name),* }
+            }
+
+            /// The kind with this name, if this version knows it.
+            #[must_use]
+            pub fn from_name(name: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|kind| kind.name() == name)
             }
 
             /// The HTTP status that goes with it.

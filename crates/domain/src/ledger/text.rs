@@ -21,6 +21,16 @@ impl Digest {
     pub fn of(bytes: &[u8]) -> Self {
         Self(*blake3::hash(bytes).as_bytes())
     }
+
+    /// The digest of the concatenation of `parts`.
+    #[must_use]
+    pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
+        let mut hasher = blake3::Hasher::new();
+        for part in parts {
+            hasher.update(part);
+        }
+        Self(*hasher.finalize().as_bytes())
+    }
 }
 
 /// A text that is no digest.
@@ -64,6 +74,11 @@ mod tests {
         assert_eq!(digest.to_string().parse(), Ok(digest));
         assert_eq!(digest.to_string().to_uppercase().parse::<Digest>(), Err(NotADigest));
         assert_eq!(digest.to_string()[..70].parse::<Digest>(), Err(NotADigest));
+    }
+
+    #[test]
+    fn a_digest_does_not_depend_on_how_the_bytes_are_split() {
+        assert_eq!(Digest::of_parts(["te", "", "xt"].map(str::as_bytes)), Digest::of(b"text"));
     }
 
     #[test]

@@ -210,8 +210,9 @@ impl Ledger {
             Text::Within(text) => return Ok(Arc::clone(text)),
             Text::Apart { digest, .. } => digest,
         };
-        let whole = Some(joined(&self.text_parts(tenant, digest)?)).filter(|whole| Digest::of(whole) == *digest);
-        whole.and_then(|whole| String::from_utf8(whole).ok()).map(Into::into).ok_or(LedgerError::Text(*digest))
+        let parts = self.complete_text_parts(tenant, digest)?.ok_or(LedgerError::Text(*digest))?;
+        let whole = parts.iter().map(|part| &*part.bytes).collect::<Vec<_>>().concat();
+        String::from_utf8(whole).map(Into::into).map_err(|_| LedgerError::Text(*digest))
     }
 
     /// Whether a long text is here, whole.
@@ -221,7 +222,8 @@ impl Ledger {
 
     /// The parts of a long text, if all of them are here and intact.
     pub fn complete_text_parts(&self, tenant: &TenantId, text: &Digest) -> Result<Option<Vec<TextPart>>, LedgerError> {
-        Ok(Some(self.text_parts(tenant, text)?).filter(|parts| Digest::of(&joined(parts)) == *text))
+        let parts = self.text_parts(tenant, text)?;
+        Ok((Digest::of_parts(parts.iter().map(|part| &*part.bytes)) == *text).then_some(parts))
     }
 
     /// The digests after `after` of a tenant's long texts, complete or not, in order.
@@ -251,8 +253,4 @@ impl Ledger {
         }
         Ok(parts)
     }
-}
-
-fn joined(parts: &[TextPart]) -> Vec<u8> {
-    parts.iter().map(|part| &*part.bytes).collect::<Vec<_>>().concat()
 }

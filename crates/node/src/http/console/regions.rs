@@ -109,7 +109,7 @@ pub(super) fn freshness(nodes: &NodeList) -> String {
 /// Why this node refuses transitions, and what that means for the reader.
 pub(super) fn node_trouble(nodes: &NodeList) -> Option<(&'static str, &'static str)> {
     let refusal = nodes.refusal.as_deref()?;
-    Some(match Kind::ALL.iter().find(|kind| kind.name() == refusal) {
+    Some(match Kind::from_name(refusal) {
         Some(Kind::DiskFull) => {
             ("This node's disk is full", "It refuses writes, and falls behind the other nodes until there is room.")
         }
