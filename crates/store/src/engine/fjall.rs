@@ -46,6 +46,8 @@ mod journal_sync;
 mod memtables;
 mod open_files;
 mod reclaimer;
+#[cfg(test)]
+mod tests;
 mod torn_writes;
 mod worker;
 mod writeback;
@@ -244,8 +246,9 @@ impl Files {
         let write_out = || self.database.persist(PersistMode::Buffer).map_err(translate);
         write_out()?;
         let synced = self.journal.lock().unwrap_or_else(PoisonError::into_inner).sync(&self.reclaimer);
-        // The worker may have met a failure meanwhile.
-        synced.and_then(|()| write_out()).inspect_err(|_| self.failed.store(true, Ordering::Release))
+        // The worker or another thread may have met a failure meanwhile.
+        synced.and_then(|()| write_out()).inspect_err(|_| self.failed.store(true, Ordering::Release))?;
+        self.check_syncs()
     }
 
     /// Puts full memtables aside to be written out, and returns once no keyspace is so far behind that fjall would
@@ -484,197 +487,4 @@ fn check_layout(path: &Path, plane: Plane) -> Result<(), EngineError> {
 fn too_long(key: &[u8]) -> EngineError {
     let message = format!("a key of {} bytes is over the {} that fjall takes", key.len(), Fjall::KEY_BYTES_MAX);
     EngineError::Io(io::Error::new(io::ErrorKind::InvalidInput, message))
-}
-
-#[cfg(test)]
-#[cfg(target_os = "linux")]
-mod tests {
-    use std::sync::atomic::AtomicU64;
-    use std::time::Instant;
-
-    use super::*;
-
-    /// Some seconds of work, on the slowest machine.
-    const WORK_MAX: Duration = Duration::from_secs(300);
-
-    const ROWS: u64 = 700_000;
-
-    fn key(number: u64) -> Vec<u8> {
-        // Spread, as transition ids are.
-        let spread = u128::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
-        spread.to_be_bytes().to_vec()
-    }
-
-    /// Bytes that this thread has read from files, cached or not.
-    fn bytes_read() -> u64 {
-        let counts = fs::read_to_string("/proc/thread-self/io").unwrap();
-        counts.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
-    }
-
-    /// A table that nobody sees off would stay for ever, and one that is not held is freed under the engine's lock.
-    #[test]
-    fn a_memory_table_is_held_until_it_is_replaced_and_freed_in_the_end() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let first = engine.files.files().unwrap().keyspace(Table::Log).tree.active_memtable();
-        let begun = Instant::now();
-        // This one, the engine's, and the one held; who merges has a look at it too.
-        while Arc::strong_count(&first) != 3 {
-            assert!(begun.elapsed() < WORK_MAX, "{}", Arc::strong_count(&first));
-            thread::yield_now();
-        }
-        let (weak, begun) = (Arc::downgrade(&first), Instant::now());
-        drop(first);
-        while weak.strong_count() > 0 {
-            assert!(begun.elapsed() < WORK_MAX, "the first table is not freed");
-            for number in 0..MEMTABLE_BYTES_MAX >> 16 {
-                let mut batch = Batch::default();
-                batch.put(Table::Log, number.to_be_bytes().to_vec(), vec![7; 1 << 16]);
-                engine.commit(batch).unwrap();
-            }
-        }
-    }
-
-    #[test]
-    fn what_the_ledger_commits_outlives_the_process() {
-        let folder = tempfile::tempdir().unwrap();
-        let directory = folder.path().join("fjall");
-        let engine = Fjall::open_for(Plane::Ledger, &directory, EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let mut batch = Batch::default();
-        batch.put(Table::LedgerState, b"key".to_vec(), b"shown before the sync".to_vec());
-        engine.commit(batch).unwrap();
-        let (journal, _) = journal_sync::newest(&directory.join(DATABASE)).unwrap();
-        let written = fs::read(journal).unwrap();
-        assert!(written.windows(21).any(|bytes| bytes == b"shown before the sync"));
-    }
-
-    /// The worker publishes a number of its own when it has written a table out, and with that all lower ones, also that of a batch of
-    /// which half is applied.
-    #[test]
-    fn half_a_batch_is_shown_to_nobody_whatever_the_worker_publishes() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let mut batch = Batch::default();
-        batch.put(Table::Head, b"a".to_vec(), b"whole".to_vec());
-        engine.commit(batch).unwrap();
-        let files = engine.files.files().unwrap();
-        let number = files.database.supervisor.seqno.next();
-        files.keyspace(Table::Head).tree.insert(b"a", b"half", number);
-        files.database.supervisor.snapshot_tracker.publish(number);
-        let fresh = files.database.snapshot().get(files.keyspace(Table::Head), b"a").unwrap();
-        assert_eq!(fresh.as_deref(), Some(b"half".as_slice()), "a snapshot taken now shows it");
-        assert_eq!(engine.get(Table::Head, b"a").unwrap().as_deref(), Some(b"whole".as_slice()));
-        let rows: Vec<crate::engine::Row> =
-            engine.scan(Table::Head, KeyRange::prefix(b""), Direction::Forward).map(Result::unwrap).collect();
-        assert_eq!(rows, [(b"a".to_vec(), b"whole".to_vec())]);
-    }
-
-    /// During a long merge the worker does nothing else. Commits that went on to ask it for something would fill its queue, in which
-    /// it has to put something itself: it would wait for ever.
-    #[test]
-    fn commits_wait_for_a_busy_worker_and_do_not_jam_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let files = engine.files.files().unwrap();
-        let busy = files.keyspace(Table::Log).tree.get_flush_lock();
-        let committed = AtomicU64::new(0);
-        thread::scope(|scope| {
-            let writer = scope.spawn(|| {
-                for number in 0..40_000_u64 {
-                    let mut batch = Batch::default();
-                    batch.put(Table::Log, number.to_be_bytes().to_vec(), vec![7; 1_000]);
-                    batch.put(Table::Head, key(number), vec![7; 1_000]);
-                    engine.commit(batch).unwrap();
-                    committed.store(number, Ordering::Relaxed);
-                }
-            });
-            // Until they wait, or have had time to fill the queue.
-            let mut before = u64::MAX;
-            while committed.load(Ordering::Relaxed) != before && before.wrapping_add(1) < 15_000 {
-                before = committed.load(Ordering::Relaxed);
-                thread::sleep(Duration::from_millis(300));
-            }
-            drop(busy);
-            writer.join().unwrap();
-        });
-        let begun = Instant::now();
-        while files.keyspaces.iter().any(|keyspace| keyspace.sealed_memtable_count() > 0) {
-            assert!(begun.elapsed() < Duration::from_secs(60), "nothing is written out any more");
-            thread::sleep(ROOM_PAUSE);
-        }
-        let largest = files.keyspaces.iter().map(|keyspace| keyspace.tree.active_memtable().size()).max().unwrap();
-        assert!(largest <= MEMTABLE_BYTES_MAX + 4_096, "{largest}");
-    }
-
-    #[test]
-    fn journals_go_though_a_merge_has_dropped_all_that_an_idle_table_had() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let files = engine.files.files().unwrap();
-        let until = |what: &str, is_so: &dyn Fn() -> bool| {
-            let begun = Instant::now();
-            while !is_so() {
-                assert!(begun.elapsed() < WORK_MAX, "{what}");
-                thread::sleep(ROOM_PAUSE);
-            }
-        };
-        let write_out = |table| {
-            let keyspace = files.keyspace(table);
-            keyspace.rotate_memtable().unwrap();
-            until("a table is written out", &|| keyspace.sealed_memtable_count() == 0);
-        };
-        let commit = |fill: &dyn Fn(&mut Batch)| {
-            let mut batch = Batch::default();
-            fill(&mut batch);
-            engine.commit(batch).unwrap();
-        };
-        // Compression does not make this smaller.
-        let block: Vec<u8> = (0..1 << 12).flat_map(key).collect();
-        let fill_journal = |journal: u64| {
-            for number in 0..JOURNAL_BYTES / block.len() as u64 + 1 {
-                commit(&|batch| batch.put(Table::Log, [journal, number].map(u64::to_be_bytes).concat(), block.clone()));
-            }
-        };
-        // This holds the first journal up until there are too many.
-        commit(&|batch| batch.put(Table::History, key(0), vec![7]));
-        commit(&|batch| batch.put(Table::Ref, key(0), vec![7]));
-        commit(&|batch| batch.remove(Table::Ref, key(0)));
-        fill_journal(0);
-        write_out(Table::Ref);
-        let tree = &files.keyspace(Table::Ref).tree;
-        tree.major_compact(TABLE_BYTES, files.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc()).unwrap();
-        assert_eq!(tree.get_highest_persisted_seqno(), None, "all of it is merged away");
-        (1..=journal_cleanup::JOURNALS_MAX as u64 + 2).for_each(fill_journal);
-        until("the journals go", &|| files.database.journal_count() < journal_cleanup::JOURNALS_MAX);
-        assert!(engine.get(Table::Ref, &journal_cleanup::NO_ROW).unwrap().is_none());
-    }
-
-    /// A cache that holds no whole filter stands for a store with many.
-    #[test]
-    fn whether_a_key_is_there_costs_a_few_blocks_however_many_there_are() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 18 }).unwrap();
-        for first in (0..ROWS).step_by(10_000) {
-            let mut batch = Batch::default();
-            for number in first..first + 10_000 {
-                batch.put(Table::Identity, key(number), vec![7; 32]);
-            }
-            engine.commit(batch).unwrap();
-        }
-        // Tables of level zero have their filters in memory.
-        let files = engine.files.files().unwrap();
-        let keyspace = files.keyspace(Table::Identity);
-        let begun = Instant::now();
-        while keyspace.sealed_memtable_count() > 0 || keyspace.l0_table_count() >= usize::from(merges_from(keyspace)) {
-            assert!(begun.elapsed() < WORK_MAX, "fjall does not flush");
-            thread::sleep(ROOM_PAUSE);
-        }
-        let before = bytes_read();
-        let lookups = 1_000;
-        for number in ROWS..ROWS + lookups {
-            assert_eq!(engine.get(Table::Identity, &key(number)).unwrap(), None);
-        }
-        let each = (bytes_read() - before) / lookups;
-        assert!(each < 64 * 1024, "{each} bytes read for each");
-    }
 }

@@ -109,41 +109,16 @@ impl Obsolete {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::time::Instant;
 
-    use ::fjall::{AbstractTree as _, Keyspace};
+    use ::fjall::AbstractTree as _;
     use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
-    use crate::engine::fjall::Fjall;
-    use crate::engine::{Batch, Engine as _, EngineOptions, Table};
-
-    /// Some seconds of work, on the slowest machine.
-    const WORK_MAX: Duration = Duration::from_secs(300);
+    use crate::engine::fjall::tests::{flush, open, repeat_until, wait_until, write};
+    use crate::engine::{Engine as _, Table};
 
     fn held(reclaimer: &Reclaimer) -> Vec<PathBuf> {
         lock(&reclaimer.held).iter().map(|obsolete| obsolete.path.clone()).collect()
-    }
-
-    #[track_caller]
-    fn repeat_until(is_done: impl Fn() -> bool, mut step: impl FnMut()) {
-        let begun = Instant::now();
-        while !is_done() {
-            assert!(begun.elapsed() < WORK_MAX);
-            step();
-        }
-    }
-
-    fn write(engine: &Fjall, table: Table, value: &[u8]) {
-        let mut batch = Batch::default();
-        batch.put(table, b"key".to_vec(), value.to_vec());
-        engine.commit(batch).unwrap();
-        engine.sync().unwrap();
-    }
-
-    fn flush(keyspace: &Keyspace) {
-        keyspace.rotate_memtable().unwrap();
-        repeat_until(|| keyspace.sealed_memtable_count() == 0, || thread::sleep(STEP_PAUSE));
     }
 
     #[test]
@@ -163,14 +138,25 @@ mod tests {
         fs::rename(renamed, folder.path().join("elsewhere")).unwrap();
         fs::remove_file(deleted).unwrap();
         let lengths = || files.each_ref().map(|file| file.metadata().unwrap().len());
-        repeat_until(|| lengths()[3] == 0 && held(&reclaimer) == paths[..1], || thread::sleep(STEP_PAUSE));
+        wait_until(|| lengths()[3] == 0 && held(&reclaimer) == paths[..1]);
         assert_eq!(lengths(), [bytes, bytes, bytes, 0, bytes]);
+    }
+
+    /// Linux refuses to sync a directory of `/proc`.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_failed_sync_of_the_directory_is_reported_and_nothing_is_truncated() {
+        let (file, sync_failed) = (tempfile::tempfile().unwrap(), Arc::<AtomicBool>::default());
+        file.set_len(2 * STEP_BYTES).unwrap();
+        let reclaimer = Reclaimer::begin(1, Arc::clone(&sync_failed)).unwrap();
+        reclaimer.hold("/proc/self/deleted".into(), file.try_clone().unwrap());
+        wait_until(|| sync_failed.load(Ordering::Acquire));
+        assert_eq!(file.metadata().unwrap().len(), 2 * STEP_BYTES);
     }
 
     #[test]
     fn the_inputs_of_a_merge_are_held() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
+        let (_folder, engine) = open();
         let files = engine.files.files().unwrap();
         let keyspace = files.keyspace(Table::Head);
         // They keep fjall from deleting the tables.
@@ -188,18 +174,16 @@ mod tests {
 
     #[test]
     fn a_full_journal_is_held_and_truncated_after_its_deletion() {
-        let folder = tempfile::tempdir().unwrap();
-        let directory = folder.path().join("fjall");
-        let engine = Fjall::open(&directory, EngineOptions { cache_bytes: 1 << 20 }).unwrap();
+        let (_folder, engine) = open();
         let files = engine.files.files().unwrap();
         // This row is not flushed, which keeps fjall from deleting the journal.
         write(&engine, Table::Meta, b"value");
         let incompressible: Vec<u8> =
             (0..1 << 18).flat_map(|at: u64| xxh3_64(&at.to_le_bytes()).to_le_bytes()).collect();
-        let second = directory.join("database/1.jnl");
+        let second = engine.directory.join("database/1.jnl");
         repeat_until(|| second.exists(), || write(&engine, Table::Log, &incompressible));
         engine.sync().unwrap();
-        let first = directory.join("database/0.jnl");
+        let first = engine.directory.join("database/0.jnl");
         assert!(held(&files.reclaimer).contains(&first));
 
         let first = File::open(first).unwrap();
@@ -210,6 +194,6 @@ mod tests {
             }
         };
         repeat_until(|| first.metadata().unwrap().nlink() == 0, flush_all);
-        repeat_until(|| first.metadata().unwrap().len() == 0, || thread::sleep(STEP_PAUSE));
+        wait_until(|| first.metadata().unwrap().len() == 0);
     }
 }

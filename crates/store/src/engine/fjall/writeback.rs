@@ -23,11 +23,20 @@ const BYTES_PER_SYNC: u64 = 512 << 10;
 /// Runs `work`, and meanwhile syncs the tables that flushes and compactions write. An error sets `sync_failed`, as lsm-tree's own sync of
 /// the table may not report it again.
 pub(super) fn during<T>(keyspaces: &[Keyspace], sync_failed: &AtomicBool, work: impl FnOnce() -> T) -> T {
+    sync_during(|| keyspaces.iter().flat_map(newest_tables).collect(), File::sync_data, sync_failed, work)
+}
+
+fn sync_during<T>(
+    tables: impl Fn() -> Vec<PathBuf> + Send,
+    sync: fn(&File) -> io::Result<()>,
+    sync_failed: &AtomicBool,
+    work: impl FnOnce() -> T,
+) -> T {
     thread::scope(|scope| {
         // Dropping the sender ends the thread, also if `work` panics.
         let (_working, finished) = mpsc::channel();
         let writeback = move || {
-            if let Err(error) = sync_until(&finished, keyspaces) {
+            if let Err(error) = sync_until(&finished, tables, sync) {
                 tracing::error!(%error, "cannot sync a table of the storage engine");
                 sync_failed.store(true, Ordering::Release);
             }
@@ -39,12 +48,16 @@ pub(super) fn during<T>(keyspaces: &[Keyspace], sync_failed: &AtomicBool, work: 
     })
 }
 
-fn sync_until(finished: &Receiver<()>, keyspaces: &[Keyspace]) -> io::Result<()> {
+fn sync_until(
+    finished: &Receiver<()>,
+    tables: impl Fn() -> Vec<PathBuf>,
+    sync: fn(&File) -> io::Result<()>,
+) -> io::Result<()> {
     let mut growth = Growth::default();
     while finished.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        let due = growth.due_for_sync(keyspaces.iter().flat_map(newest_tables));
+        let due = growth.due_for_sync(tables());
         // A table that cannot be opened is synced at its end, as usual.
-        due.iter().filter_map(|table| File::open(table).ok()).try_for_each(|table| table.sync_data())?;
+        due.iter().filter_map(|table| File::open(table).ok()).try_for_each(|table| sync(&table))?;
     }
     Ok(())
 }
@@ -61,7 +74,7 @@ struct Growth(BTreeMap<PathBuf, u64>);
 
 impl Growth {
     /// Returns the files that have grown enough for a sync, and forgets all that are not among `files`.
-    fn due_for_sync(&mut self, files: impl Iterator<Item = PathBuf>) -> Vec<PathBuf> {
+    fn due_for_sync(&mut self, files: Vec<PathBuf>) -> Vec<PathBuf> {
         let (before, mut due) = (std::mem::take(&mut self.0), Vec::new());
         for file in files {
             let Ok(length) = fs::metadata(&file).map(|metadata| metadata.len()) else { continue };
@@ -79,8 +92,8 @@ impl Growth {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::fjall::Fjall;
-    use crate::engine::{Batch, Engine as _, EngineOptions, Table};
+    use crate::engine::Table;
+    use crate::engine::fjall::tests::{open, repeat_until, write};
 
     #[test]
     fn a_file_is_due_each_time_it_has_grown_enough() {
@@ -90,19 +103,27 @@ mod tests {
         let step = BYTES_PER_SYNC;
         for (length, is_due) in [(2 * step, false), (3 * step - 1, false), (3 * step, true), (3 * step + 1, false)] {
             file.set_len(length).unwrap();
-            let due = growth.due_for_sync([missing.clone(), path.clone()].into_iter());
+            let due = growth.due_for_sync(vec![missing.clone(), path.clone()]);
             assert_eq!(due, Vec::from_iter(is_due.then(|| path.clone())), "at {length} bytes");
         }
+    }
+
+    #[test]
+    fn a_growing_file_is_synced_during_the_work_and_a_failure_is_reported() {
+        let (table, sync_failed) = (tempfile::NamedTempFile::new().unwrap(), AtomicBool::new(false));
+        let grow = || {
+            table.as_file().set_len(table.as_file().metadata().unwrap().len() + BYTES_PER_SYNC).unwrap();
+            thread::sleep(POLL_INTERVAL);
+        };
+        let work = || repeat_until(|| sync_failed.load(Ordering::Acquire), grow);
+        sync_during(|| vec![table.path().into()], |_| Err(io::ErrorKind::Other.into()), &sync_failed, work);
     }
 
     /// If an upgrade of lsm-tree names its files differently, nothing else would fail.
     #[test]
     fn the_table_of_the_latest_flush_is_among_the_newest() {
-        let folder = tempfile::tempdir().unwrap();
-        let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
-        let mut batch = Batch::default();
-        batch.put(Table::Log, b"key".to_vec(), b"value".to_vec());
-        engine.commit(batch).unwrap();
+        let (_folder, engine) = open();
+        write(&engine, Table::Log, b"value");
         let files = engine.files.files().unwrap();
         let keyspace = files.keyspace(Table::Log);
         keyspace.tree.flush_active_memtable(0).unwrap();
