@@ -17,7 +17,7 @@ pub type FreeBytes = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 pub struct Options {
     /// How far ahead of this node's clock a token may lie: 500 ms where nothing is set.
     pub drift_max: Duration,
-    /// Bytes of memory for the cursors that were read or written lately: some 300 bytes an artifact.
+    /// Bytes of memory for the cursors that were read or written lately: some 140 bytes an artifact.
     pub cursor_cache_bytes: u64,
     /// Bytes of memory for the heads the writer met lately, which it needs to decide the next write: some 500 bytes an
     /// artifact. A sixteenth of it is for the filter of transition ids.

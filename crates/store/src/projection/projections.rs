@@ -24,7 +24,8 @@ use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
 use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
 use crate::projection::commit::writer::{QUEUE_REQUESTS_MAX, Writer};
-use crate::projection::shared::{Cursor, PendingCursor, Progress, Shared};
+use crate::projection::cursor_cache::{Cursor, CursorEntry};
+use crate::projection::shared::{Progress, Shared};
 use crate::projection::{layout, packed_facts};
 
 /// Bytes of requests that may wait for the writer.
@@ -211,38 +212,39 @@ impl Projections {
     /// The cursor of an artifact, if it is projected here. From memory, where it was read or written lately.
     pub async fn cursor(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Arc<Cursor>>, ReadError> {
         let key = layout::head(tenant, artifact);
-        let cursor = match self.shared.cursors.get(key.as_slice()) {
-            Some(cursor) => Some(cursor),
+        let entry = match self.shared.cursors.get(key.as_slice()) {
+            Some(entry) => Some(entry),
             None => self.load_cursor(&key, artifact).await?,
         };
-        Ok(cursor.and_then(Cursor::if_visible))
+        Ok(entry.and_then(|entry| entry.cursor(artifact.clone())))
     }
 
     /// The cursor of an artifact, where it is in memory and the artifact is projected here. Any text may be asked for.
     #[must_use]
     pub fn cached_cursor(&self, tenant: &TenantId, artifact: &str) -> Option<Arc<Cursor>> {
-        self.shared.cursors.get(layout::head_of_text(tenant, artifact).as_slice()).and_then(Cursor::if_visible)
+        let entry = self.shared.cursors.get(layout::head_of_text(tenant, artifact).as_slice())?;
+        entry.cursor(ArtifactId::parse(artifact).ok()?)
     }
 
-    async fn load_cursor(&self, key: &[u8], artifact: &ArtifactId) -> Result<Option<Arc<Cursor>>, ReadError> {
-        let cursor = {
+    async fn load_cursor(&self, key: &[u8], artifact: &ArtifactId) -> Result<Option<CursorEntry>, ReadError> {
+        let (entry, sequence) = {
             let guard = match self.shared.cursors.get_value_or_guard(key, None) {
-                GuardResult::Value(cursor) => return Ok(Some(cursor)),
+                GuardResult::Value(entry) => return Ok(Some(entry)),
                 GuardResult::Guard(guard) => guard,
                 GuardResult::Timeout => return Err(ReadError::Failed(StoreFailure::Closed)),
             };
             let Some(value) = self.engine.get(Table::Head, key)? else { return Ok(None) };
             let head = v2::decode_head(&value)?;
             let Some(token) = head.projection.token(artifact) else { return Ok(None) };
-            let cursor = Arc::new(PendingCursor::of(artifact.clone(), token, &head).into_cursor());
-            if cursor.sequence <= self.shared.durable() {
-                // The cache entry may be taken by a newer cursor; then that one stays.
-                let _ = guard.insert(Arc::clone(&cursor));
+            let entry = CursorEntry::of(token, &head);
+            if head.sequence <= self.shared.durable() {
+                // A newer entry may have taken its place; then that one stays.
+                let _ = guard.insert(entry);
             }
-            cursor
+            (entry, head.sequence)
         };
-        self.wait_durable(cursor.sequence).await?;
-        Ok(Some(cursor))
+        self.wait_durable(sequence).await?;
+        Ok(Some(entry))
     }
 
     /// Notified when the artifact changes, and sometimes spuriously. To miss nothing: register, then read the cursor, then wait.

@@ -1,18 +1,14 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
+use std::sync::RwLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, RwLock};
 
-use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::Token;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::StoredIdentity;
-use plimsoll_wire::record::v2::StoredHead;
-use quick_cache::Weighter;
-use quick_cache::sync::{Cache, DefaultLifecycle};
 use tokio::sync::{Notify, watch};
 
 use crate::error::{Fence, StoreFailure};
+use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
 use crate::projection::range_fingerprints::RangeFingerprints;
 use crate::projection::stopwatch::Stopwatch;
 
@@ -28,63 +24,8 @@ pub struct Progress {
     pub failure: Option<StoreFailure>,
 }
 
-/// The state of an artifact as of a commit, and the token that names it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cursor {
-    /// The artifact.
-    pub artifact: ArtifactId,
-    /// Names its state.
-    pub token: Token,
-    /// The token's text.
-    pub text: Box<str>,
-    /// Whether a read finds the artifact.
-    visible: bool,
-    /// The commit it is as of.
-    pub(crate) sequence: u64,
-}
-
-impl Cursor {
-    /// The cursor, if a read finds the artifact.
-    pub(crate) fn if_visible(self: Arc<Self>) -> Option<Arc<Self>> {
-        self.visible.then_some(self)
-    }
-}
-
-/// A cursor without its text. The syncer formats that, as the writer is the bottleneck.
-#[derive(Debug)]
-pub(crate) struct PendingCursor {
-    artifact: ArtifactId,
-    token: Token,
-    visible: bool,
-    sequence: u64,
-}
-
-impl PendingCursor {
-    /// The cursor of an artifact with a fact, and so with a token.
-    pub(crate) fn of(artifact: ArtifactId, token: Token, head: &StoredHead) -> Self {
-        Self { artifact, token, visible: head.projection.is_visible(), sequence: head.sequence }
-    }
-
-    pub(crate) fn into_cursor(self) -> Cursor {
-        let Self { artifact, token, visible, sequence } = self;
-        Cursor { artifact, token, text: token.to_text().into(), visible, sequence }
-    }
-}
-
 /// What one group changed, by key of [`crate::projection::layout::head`].
-pub(crate) type Changed = Vec<(Vec<u8>, PendingCursor)>;
-
-#[derive(Debug, Clone)]
-pub(crate) struct CursorBytes;
-
-/// The approximate size of a cursor in memory beside its texts: itself, its places in the cache, the token's text, and what the
-/// allocator adds to each.
-impl Weighter<Vec<u8>, Arc<Cursor>> for CursorBytes {
-    fn weight(&self, key: &Vec<u8>, cursor: &Arc<Cursor>) -> u64 {
-        const FIXED: usize = 280;
-        (FIXED + key.len() + cursor.artifact.as_str().len()) as u64
-    }
-}
+pub(crate) type Changed = Vec<(Vec<u8>, CursorEntry)>;
 
 /// Hashes the keys of caches. Drawn from the data directory: a run can be repeated, and names that collide in one node's
 /// cache do not in another's. The key is no secret from readers of the change feed, whose positions tell the incarnation.
@@ -128,7 +69,7 @@ impl ConflictCounts {
 /// The state that the writer, the syncer and all readers share.
 pub(crate) struct Shared {
     progress: watch::Sender<Progress>,
-    pub(crate) cursors: Cache<Vec<u8>, Arc<Cursor>, CursorBytes, Hasher>,
+    pub(crate) cursors: Cursors,
     notifiers: Box<[Notify]>,
     pub(crate) hasher: Hasher,
     pub(crate) fence: RwLock<Option<Fence>>,
@@ -163,10 +104,9 @@ impl Shared {
         fingerprints: RangeFingerprints,
     ) -> Self {
         let hasher = hasher(identity);
-        let entries = usize::try_from(cache_bytes / 320).unwrap_or(usize::MAX);
         Self {
             progress: watch::Sender::new(Progress { durable, failure: None }),
-            cursors: Cache::with(entries, cache_bytes, CursorBytes, hasher.clone(), DefaultLifecycle::default()),
+            cursors: cursor_cache::cache(cache_bytes, hasher.clone()),
             notifiers: (0..NOTIFIERS).map(|_| Notify::new()).collect(),
             hasher,
             fence: RwLock::new(None),
@@ -185,8 +125,8 @@ impl Shared {
     /// insert an old one finds the entry taken.
     pub(crate) fn publish(&self, durable: u64, changed: Changed) {
         let notifiers: Vec<&Notify> = changed.iter().map(|(key, _)| self.notifier(key)).collect();
-        for (key, changing) in changed {
-            self.cursors.insert(key, Arc::new(changing.into_cursor()));
+        for (key, entry) in changed {
+            self.cursors.insert(key, entry);
         }
         self.progress.send_modify(|progress| progress.durable = durable);
         notifiers.into_iter().for_each(Notify::notify_waiters);

@@ -72,7 +72,7 @@ pub(super) fn gated() -> (Arc<Hooked>, Arc<Gate>) {
 async fn a_group_sees_the_one_the_disk_is_still_busy_with() {
     let (engine, gate) = gated();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
-    store.accept(draft("spec", "t-1", "draft")).await;
+    let durable = store.accept(draft("spec", "t-1", "draft")).await;
     gate.close();
     let committed = async |sequence| {
         while engine.get(Table::Log, &layout::log(sequence)).unwrap().is_none() {
@@ -85,7 +85,7 @@ async fn a_group_sees_the_one_the_disk_is_still_busy_with() {
         committed(2).await;
         committed(3).await;
         let shown = store.projections.cursor(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
-        assert_eq!(shown.sequence, 1, "what is not durable is not shown");
+        assert_eq!(shown.token, durable.token, "what is not durable is not shown");
         gate.open();
     };
     let second = async {

@@ -110,6 +110,20 @@ async fn a_cursor_is_the_same_from_memory_and_from_the_disk() {
     }
 }
 
+#[tokio::test]
+async fn a_cached_cursor_follows_the_writes_and_the_retirement_of_its_artifact() {
+    let store = Fixture::memory();
+    let cached = |id| store.projections.cached_cursor(&store.tenant, id);
+    for transition in ["t-1", "t-2"] {
+        let token = store.accept(draft("spec", transition, "draft")).await.token;
+        let expected = crate::Cursor { artifact: artifact("spec"), token, text: token.to_text().into() };
+        assert_eq!(cached("spec").as_deref(), Some(&expected));
+    }
+    assert_eq!([cached("other"), cached(""), cached("spec\0")], [None, None, None]);
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();
+    assert_eq!(cached("spec"), None);
+}
+
 /// A whole projection is one exact state: its refs are always those of its token, however fast they change.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_whole_projection_is_never_torn() {

@@ -31,7 +31,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         key: "cache_mib",
         value: "MIB",
         default: "",
-        meaning: "Memory for caches, from 8 to 1048576 MiB. A sixth is for the storage engine, a third for cursors (about 300 bytes \
+        meaning: "Memory for caches, from 8 to 1048576 MiB. A sixth is for the storage engine, a third for cursors (about 140 bytes \
                   for each artifact), and half for the data that the next write to an artifact needs (about 500 bytes for each). \
                   Raise it until the artifacts in use fit. The default is 96 MiB, and 24 MiB with `sled`, which needs about 110 MiB \
                   besides.",

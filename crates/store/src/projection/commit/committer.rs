@@ -29,9 +29,10 @@ use crate::projection::commit::head_cache::{self, Heads};
 use crate::projection::commit::key_filter::KeyFilter;
 use crate::projection::commit::request::Accepted;
 use crate::projection::commit::staging::{LocatedFact, Removal, Staging, retired_with_history};
+use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
-use crate::projection::shared::{Changed, PendingCursor, Shared};
+use crate::projection::shared::{Changed, Shared};
 
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
 pub const ARTIFACT_REFS_MAX: u64 = 10_000;
@@ -160,7 +161,6 @@ pub(crate) struct Decision {
 
 /// An artifact's state after a group.
 struct Change {
-    artifact: ArtifactId,
     token: Token,
     head: StoredHead,
 }
@@ -220,15 +220,15 @@ impl Group<'_> {
         mut head: StoredHead,
         mut rows: RefRows,
     ) -> Result<Accepted, WriteError> {
-        let artifact = fact.artifact().clone();
+        let artifact = fact.artifact();
         let is_other = |other: &Fact| known.as_ref().is_none_or(|known| known.fact.first != other.first);
         let others = || {
-            let all = self.staging.facts_of(tenant, &artifact, &head.history);
+            let all = self.staging.facts_of(tenant, artifact, &head.history);
             all.filter(|fact| fact.as_ref().map_or(true, is_other))
         };
         let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
         let merged = head.projection.merge(&mut rows, same, fact, others)?;
-        let token = token_of(&head.projection, &artifact);
+        let token = token_of(&head.projection, artifact);
         if merged.merge == Merge::Duplicate {
             return Ok(Accepted { repeated: true, token });
         }
@@ -237,9 +237,9 @@ impl Group<'_> {
             same.filter(|_| merged.conflict).map(|known| if merged.fact.body == known.body { fact } else { known });
         let reuse = lost.map(|lost| self.reuse(tenant, &merged.fact, lost)).transpose()?;
         let removal = known.map(|known| self.staging.removal(known)).transpose()?;
-        self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
+        self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
-        self.count_conflicts((tenant, &artifact), merged.disputes.len(), usize::from(reuse.is_some()));
+        self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(reuse.is_some()));
         self.keep_reuse(reuse.unwrap_or_default());
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
@@ -249,7 +249,7 @@ impl Group<'_> {
         }
         let key = FactKey::of(tenant, &merged.fact);
         let (location, bytes) = self.staging.put_fact(tenant, &merged.fact, key, head.sequence);
-        self.staging.put_history(tenant, &artifact, &mut head.history, (merged.fact.first, location));
+        self.staging.put_history(tenant, artifact, &mut head.history, (merged.fact.first, location));
         let hash = FactHash::of(tenant, &merged.fact);
         self.state.fingerprint.add_hash(hash);
         self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
@@ -311,8 +311,8 @@ impl Group<'_> {
     }
 
     /// Stages an artifact's new head.
-    pub(crate) fn change(&mut self, tenant: &TenantId, artifact: ArtifactId, token: Token, head: StoredHead) {
-        self.changed.insert(layout::head(tenant, &artifact), Change { artifact, token, head });
+    pub(crate) fn change(&mut self, tenant: &TenantId, artifact: &ArtifactId, token: Token, head: StoredHead) {
+        self.changed.insert(layout::head(tenant, artifact), Change { token, head });
     }
 
     /// The rows of the refs a transition names.
@@ -403,11 +403,11 @@ impl Group<'_> {
         }
         self.keep_clock();
         let mut changed = Changed::with_capacity(self.changed.len());
-        for (key, Change { artifact, token, head }) in self.changed {
+        for (key, Change { token, head }) in self.changed {
             let record = v2::encode_head(&head);
             self.state.heads.insert(key.clone(), record.as_slice().into());
             self.staging.put(Table::Head, key.clone(), record);
-            changed.push((key, PendingCursor::of(artifact, token, &head)));
+            changed.push((key, CursorEntry::of(token, &head)));
         }
         self.staging.put(Table::Meta, layout::SEQUENCE.to_vec(), v1::encode_number(self.state.sequence));
         self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.state.fingerprint));

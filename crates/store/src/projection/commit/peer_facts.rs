@@ -138,7 +138,7 @@ impl Group<'_> {
         self.set_usage(tenant, usage);
         let token = token_of(&head.projection, &artifact);
         self.note_if_retired(&head);
-        self.change(tenant, artifact, token, head);
+        self.change(tenant, &artifact, token, head);
         Ok(())
     }
 }
