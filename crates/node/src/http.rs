@@ -72,7 +72,7 @@ pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
 }
 
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
-pub(crate) fn router(routes: Router<App>, description: &OpenApi, app: App, origins: &CorsOrigins) -> Router {
+pub(crate) fn router(routes: Router<App>, description: OpenApi, app: App, origins: &CorsOrigins) -> Router {
     let console = console::router(routes.clone(), &app).method_not_allowed_fallback(middleware::method_not_allowed);
     let router = routes
         .merge(docs::router(description))
@@ -86,7 +86,7 @@ pub(crate) fn router(routes: Router<App>, description: &OpenApi, app: App, origi
 }
 
 /// The router with the middleware around it.
-pub(crate) fn api(routes: Router<App>, description: &OpenApi, app: App, origins: &CorsOrigins, seed: u64) -> Api {
+pub(crate) fn api(routes: Router<App>, description: OpenApi, app: App, origins: &CorsOrigins, seed: u64) -> Api {
     Api::new(router(routes, description, app.clone(), origins), app, seed, cors::layer(origins))
 }
 

@@ -27,7 +27,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
 );
 
 /// The routes.
-pub(super) fn router(description: &OpenApi) -> Router<App> {
+pub(super) fn router(description: OpenApi) -> Router<App> {
     let text = Bytes::from(openapi::text(description));
     let describe = move || {
         let text = text.clone();

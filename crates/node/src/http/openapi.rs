@@ -17,11 +17,11 @@ use super::{artifact_in_query, probes, routes};
 /// Never: a description is JSON.
 #[must_use]
 pub fn openapi_json() -> String {
-    text(&described_routes().1)
+    text(described_routes().1)
 }
 
-pub(super) fn text(description: &OpenApi) -> String {
-    let mut description = description.clone();
+/// Consumes the description, as a copy would take over 10 MiB.
+pub(super) fn text(mut description: OpenApi) -> String {
     artifact_in_query::describe(&mut description);
     let mut text = description.to_pretty_json().expect("a description is JSON");
     text.push('\n');

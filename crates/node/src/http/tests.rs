@@ -33,7 +33,7 @@ fn test_api(cors_origins: &CorsOrigins, held: Arc<Notify>) -> (Api, App, watch::
             "let go"
         }),
     );
-    let api = api(routes, &description, app.clone(), cors_origins, 0);
+    let api = api(routes, description, app.clone(), cors_origins, 0);
     (api, app, stop)
 }
 
@@ -208,7 +208,7 @@ async fn a_node_is_ready_until_it_cannot_take_writes() {
     let ready = |inner: Inner| async {
         let app = App::new(inner);
         let (routes, description) = openapi::described_routes();
-        let answer = ask_of(&api(routes, &description, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
+        let answer = ask_of(&api(routes, description, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
         (answer.status.as_u16(), answer.body)
     };
     let inner = || {

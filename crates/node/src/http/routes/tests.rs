@@ -101,7 +101,7 @@ impl Node {
             reserve_bytes: 1,
         });
         let (routes, description) = crate::http::openapi::described_routes();
-        let router = crate::http::router(routes, &description, app.clone(), &CorsOrigins::None);
+        let router = crate::http::router(routes, description, app.clone(), &CorsOrigins::None);
         (Self { app, router, stop }, writer)
     }
 
