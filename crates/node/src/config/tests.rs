@@ -21,7 +21,7 @@ fn a_token_is_all_that_must_be_said() {
     assert_eq!(config.data_dir, PathBuf::from("plimsoll-data"));
     assert_eq!(config.listen.to_string(), "127.0.0.1:7171");
     assert_eq!(config.engine, None);
-    assert_eq!(config.engine_cache_bytes(), 16 << 20);
+    assert_eq!(config.engine_cache_bytes(), 12 << 20);
     assert_eq!(config.drift_max, Duration::from_millis(500));
     assert_eq!(config.reserve_bytes, 64 << 20);
     assert_eq!(config.connections_max, 4_096);
