@@ -146,6 +146,7 @@ mod tests {
     #[test]
     #[cfg(target_os = "linux")]
     fn a_failed_sync_of_the_directory_is_reported_and_nothing_is_truncated() {
+        File::open("/proc/self").unwrap().sync_all().expect_err("this test needs a directory that cannot be synced");
         let (file, sync_failed) = (tempfile::tempfile().unwrap(), Arc::<AtomicBool>::default());
         file.set_len(2 * STEP_BYTES).unwrap();
         let reclaimer = Reclaimer::begin(1, Arc::clone(&sync_failed)).unwrap();

@@ -1,5 +1,6 @@
 //! Tests of the workarounds for fjall, and the helpers that its modules' tests share.
 
+use std::io::Read as _;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
@@ -10,7 +11,7 @@ use super::*;
 /// Some seconds of work, on the slowest machine.
 const WORK_MAX: Duration = Duration::from_secs(300);
 
-/// An empty engine. Its folder is deleted when it is dropped.
+/// A temporary folder, and an empty engine in it.
 pub(super) fn open() -> (TempDir, Fjall) {
     let folder = tempfile::tempdir().unwrap();
     let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
@@ -39,9 +40,20 @@ pub(super) fn write(engine: &Fjall, table: Table, value: &[u8]) {
     engine.sync().unwrap();
 }
 
+#[track_caller]
 pub(super) fn flush(keyspace: &Keyspace) {
     keyspace.rotate_memtable().unwrap();
     wait_until(|| keyspace.sealed_memtable_count() == 0);
+}
+
+/// Whether the system has these bytes, near the start of the newest journal.
+fn is_in_journal(engine: &Fjall, value: &[u8]) -> bool {
+    let (journal, _) = journal_sync::newest(&engine.directory.join(DATABASE)).unwrap();
+    let mut start = [0; 4_096];
+    fs::File::open(journal)
+        .unwrap()
+        .read(&mut start)
+        .is_ok_and(|length| start[..length].windows(value.len()).any(|bytes| bytes == value))
 }
 
 fn key(number: u64) -> Vec<u8> {
@@ -70,9 +82,7 @@ fn what_the_ledger_commits_outlives_the_process() {
     let mut batch = Batch::default();
     batch.put(Table::LedgerState, b"key".to_vec(), b"shown before the sync".to_vec());
     engine.commit(batch).unwrap();
-    let (journal, _) = journal_sync::newest(&directory.join(DATABASE)).unwrap();
-    let written = fs::read(journal).unwrap();
-    assert!(written.windows(21).any(|bytes| bytes == b"shown before the sync"));
+    assert!(is_in_journal(&engine, b"shown before the sync"));
 }
 
 /// The worker publishes a number of its own when it has written a table out, and with that all lower ones, also that of a batch of
@@ -192,12 +202,26 @@ fn whether_a_key_is_there_costs_a_few_blocks_however_many_there_are() {
 }
 
 #[test]
-fn nothing_is_written_after_a_failed_background_sync_until_the_engine_is_reopened() {
+fn a_background_sync_that_fails_during_a_sync_fails_the_engine_until_it_is_reopened() {
     let (_folder, engine) = open();
-    engine.files.files().unwrap().failed.store(true, Ordering::Release);
-    let mut batch = Batch::default();
-    batch.put(Table::Log, key(0), vec![7]);
-    assert!(engine.commit(batch).is_err() && engine.sync().is_err() && engine.check().is_err());
+    let commit = || {
+        let mut batch = Batch::default();
+        batch.put(Table::Log, key(0), b"not synced yet".to_vec());
+        engine.commit(batch)
+    };
+    commit().unwrap();
+    thread::scope(|scope| {
+        let files = engine.files.files().unwrap();
+        let journal = files.journal.lock().unwrap();
+        let sync = scope.spawn(|| engine.sync());
+        // The sync writes the record out after its first check, and then waits for the lock.
+        wait_until(|| is_in_journal(&engine, b"not synced yet"));
+        files.failed.store(true, Ordering::Release);
+        drop(journal);
+        sync.join().unwrap().unwrap_err();
+    });
+    commit().unwrap_err();
+    engine.check().unwrap_err();
     engine.reopen().unwrap();
     write(&engine, Table::Log, b"value");
 }
