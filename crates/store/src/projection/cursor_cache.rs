@@ -2,8 +2,6 @@
 //!
 //! Every write replaces an entry, so an entry is a few numbers and needs no allocation but its key. The texts are made for each read.
 
-use std::sync::Arc;
-
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::Token;
 use plimsoll_wire::record::v2::StoredHead;
@@ -20,7 +18,6 @@ const ENTRY_BYTES_USUAL: u64 = 140;
 
 /// The state of an artifact as of a commit, and the token that names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Cursor {
     /// The artifact.
     pub artifact: ArtifactId,
@@ -44,8 +41,8 @@ impl CursorEntry {
     }
 
     /// The cursor, if a read finds the artifact.
-    pub(crate) fn cursor(self, artifact: ArtifactId) -> Option<Arc<Cursor>> {
-        self.visible.then(|| Arc::new(Cursor { artifact, token: self.token, text: self.token.to_text().into() }))
+    pub(crate) fn cursor(self, artifact: ArtifactId) -> Option<Cursor> {
+        self.visible.then(|| Cursor { artifact, token: self.token, text: self.token.to_text().into() })
     }
 }
 

@@ -210,7 +210,7 @@ impl Projections {
     }
 
     /// The cursor of an artifact, if it is projected here. From memory, where it was read or written lately.
-    pub async fn cursor(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Arc<Cursor>>, ReadError> {
+    pub async fn cursor(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Cursor>, ReadError> {
         let key = layout::head(tenant, artifact);
         let entry = match self.shared.cursors.get(key.as_slice()) {
             Some(entry) => Some(entry),
@@ -221,7 +221,7 @@ impl Projections {
 
     /// The cursor of an artifact, where it is in memory and the artifact is projected here. Any text may be asked for.
     #[must_use]
-    pub fn cached_cursor(&self, tenant: &TenantId, artifact: &str) -> Option<Arc<Cursor>> {
+    pub fn cached_cursor(&self, tenant: &TenantId, artifact: &str) -> Option<Cursor> {
         let entry = self.shared.cursors.get(layout::head_of_text(tenant, artifact).as_slice())?;
         entry.cursor(ArtifactId::parse(artifact).ok()?)
     }

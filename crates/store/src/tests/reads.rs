@@ -117,7 +117,7 @@ async fn a_cached_cursor_follows_the_writes_and_the_retirement_of_its_artifact()
     for transition in ["t-1", "t-2"] {
         let token = store.accept(draft("spec", transition, "draft")).await.token;
         let expected = crate::Cursor { artifact: artifact("spec"), token, text: token.to_text().into() };
-        assert_eq!(cached("spec").as_deref(), Some(&expected));
+        assert_eq!(cached("spec"), Some(expected));
     }
     assert_eq!([cached("other"), cached(""), cached("spec\0")], [None, None, None]);
     store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();

@@ -37,7 +37,7 @@ use crate::projection::shared::{Changed, Shared};
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
 pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 
-/// The filter of keys gets a sixteenth of the memory for heads: by default 2.25 MiB, which is of use up to 9 million facts.
+/// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
 const FILTER_SHARE: u64 = 16;
 
 /// Owns the write state of a store, and turns groups of writes into batches.
