@@ -415,5 +415,5 @@ fn options(number: u8, region: &str, scenario: &Scenario) -> anyhow::Result<Node
 /// A port without a listener.
 const UNHEARD_PORT: u16 = PEER_PORT + 1;
 
-/// What a node has for caches, if the scenario does not say.
+/// What a node has for caches, if the scenario does not say. It does not follow the defaults, so that a seed keeps its run.
 const CACHE_MIB: &str = "96";

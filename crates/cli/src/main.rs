@@ -32,7 +32,8 @@ use crate::printer::{Format, Lines, Printer, one_line};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // In pages of 2 MiB a node takes 30 to 40 MiB more, and is not faster.
+    // In pages of 2 MiB a node takes 30 to 40 MiB more, and is not faster. This covers systems that use them unasked; mimalloc's
+    // feature `no_thp` keeps it from asking for them before `main`.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     let arguments = arguments::parse().unwrap_or_else(|error| refuse(&error));

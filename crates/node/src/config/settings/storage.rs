@@ -33,8 +33,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         default: "",
         meaning: "Memory for caches, from 8 to 1048576 MiB. A sixth is for the storage engine, a third for cursors (about 140 bytes \
                   for each artifact), and half for the data that the next write to an artifact needs (about 500 bytes for each). \
-                  Raise it until the artifacts in use fit. The default is 72 MiB; with `redb` 96 MiB, and with `sled` 24 MiB, as \
-                  it needs about 110 MiB besides.",
+                  Raise it until the artifacts in use fit. The default is 72 MiB with `fjall`, 96 MiB with `redb`, and 24 MiB with \
+                  `sled`, which needs about 110 MiB besides.",
         has_flag: true,
         set: |config, text| number(text, 8, 1 << 20).map(|mib| config.cache_bytes = Some(mib * MIB)),
     },
