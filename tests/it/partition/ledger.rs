@@ -77,7 +77,8 @@ pub(super) fn lose_power(cluster: &Cluster, number: u8, disk: &Disk) {
     cluster.freeze(number);
     disk.cut();
     cluster.kill(number);
-    disk.unmount().unwrap();
+    // A git process of the node can outlive it for a moment.
+    until("the disk is unmounted", || disk.unmount().is_ok());
     disk.mount().unwrap();
 }
 
