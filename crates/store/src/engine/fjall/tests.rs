@@ -62,7 +62,7 @@ fn key(number: u64) -> Vec<u8> {
     spread.to_be_bytes().to_vec()
 }
 
-/// A table that nobody sees off would stay for ever, and one that is not held is freed under the engine's lock.
+/// A memtable that is never released would leak, and one that is not held would be freed under the engine's lock.
 #[test]
 fn a_memory_table_is_held_until_it_is_replaced_and_freed_in_the_end() {
     let (_folder, engine) = open();
@@ -132,7 +132,11 @@ fn commits_wait_for_a_busy_worker_and_do_not_jam_it() {
         drop(busy);
         writer.join().unwrap();
     });
-    wait_until(|| files.keyspaces.iter().all(|keyspace| keyspace.sealed_memtable_count() == 0));
+    let begun = Instant::now();
+    while files.keyspaces.iter().any(|keyspace| keyspace.sealed_memtable_count() > 0) {
+        assert!(begun.elapsed() < Duration::from_secs(60), "nothing is written out any more");
+        thread::sleep(ROOM_PAUSE);
+    }
     let largest = files.keyspaces.iter().map(|keyspace| keyspace.tree.active_memtable().size()).max().unwrap();
     assert!(largest <= MEMTABLE_BYTES_MAX + 4_096, "{largest}");
 }
