@@ -72,10 +72,10 @@ pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
 }
 
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
-pub(crate) fn router(routes: Router<App>, description: OpenApi, app: App, origins: &CorsOrigins) -> Router {
+pub(crate) fn router(routes: Router<App>, app: App, origins: &CorsOrigins) -> Router {
     let console = console::router(routes.clone(), &app).method_not_allowed_fallback(middleware::method_not_allowed);
     let router = routes
-        .merge(docs::router(description))
+        .merge(docs::router())
         .fallback(middleware::no_such_route)
         .method_not_allowed_fallback(middleware::method_not_allowed);
     let router = match cors::layer(origins) {
@@ -86,8 +86,8 @@ pub(crate) fn router(routes: Router<App>, description: OpenApi, app: App, origin
 }
 
 /// The router with the middleware around it.
-pub(crate) fn api(routes: Router<App>, description: OpenApi, app: App, origins: &CorsOrigins, seed: u64) -> Api {
-    Api::new(router(routes, description, app.clone(), origins), app, seed, cors::layer(origins))
+pub(crate) fn api(routes: Router<App>, app: App, origins: &CorsOrigins, seed: u64) -> Api {
+    Api::new(router(routes, app.clone(), origins), app, seed, cors::layer(origins))
 }
 
 #[cfg(test)]

@@ -101,7 +101,7 @@ impl Node {
             requests: RequestState::default(),
         });
         start_github(&mut background, &app, identity.node, (environment.github, &environment.wall_clock));
-        let api = http::api(routes, description, app.clone(), &options.cors_origins, random.draw());
+        let api = http::api(routes, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: environment.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,

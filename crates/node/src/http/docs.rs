@@ -3,7 +3,7 @@
 //! The pages are Swagger UI, out of the binary: they load nothing from elsewhere, and the policy they are sent with
 //! would not let them. No token is needed to read how the API works.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::body::Body;
@@ -13,7 +13,6 @@ use axum::routing::get;
 use bytes::Bytes;
 use http::{HeaderValue, header};
 use plimsoll_wire::problem::Kind;
-use utoipa::openapi::OpenApi;
 use utoipa_swagger_ui::Config;
 
 use super::app::App;
@@ -27,10 +26,11 @@ const POLICY: HeaderValue = HeaderValue::from_static(
 );
 
 /// The routes.
-pub(super) fn router(description: OpenApi) -> Router<App> {
-    let text = Bytes::from(openapi::text(description));
+pub(super) fn router() -> Router<App> {
+    // Few nodes are ever asked for it, and it would be a large part of each start.
+    let text = Arc::new(LazyLock::new(|| Bytes::from(openapi::openapi_json())));
     let describe = move || {
-        let text = text.clone();
+        let text = Bytes::clone(&text);
         async move { ([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], text) }
     };
     // By default the pages ask a service on the Internet whether the description is valid.

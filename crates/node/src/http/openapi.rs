@@ -17,11 +17,7 @@ use super::{artifact_in_query, probes, routes};
 /// Never: a description is JSON.
 #[must_use]
 pub fn openapi_json() -> String {
-    text(described_routes().1)
-}
-
-/// Consumes the description, as a copy would take over 10 MiB.
-pub(super) fn text(mut description: OpenApi) -> String {
+    let (_, mut description) = described_routes();
     artifact_in_query::describe(&mut description);
     let mut text = description.to_pretty_json().expect("a description is JSON");
     text.push('\n');

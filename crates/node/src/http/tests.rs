@@ -25,7 +25,7 @@ fn test_api(cors_origins: &CorsOrigins, held: Arc<Notify>) -> (Api, App, watch::
     let (app, _) = App::in_memory();
     let (stop, stopping) = watch::channel(false);
     let app = App::new(Inner { stopping, ..app.into_inner() });
-    let (routes, description) = openapi::described_routes();
+    let (routes, _) = openapi::described_routes();
     let routes = routes.route("/panic", axum::routing::get(async || -> &'static str { panic!("on purpose") })).route(
         "/held",
         axum::routing::get(async move || {
@@ -33,7 +33,7 @@ fn test_api(cors_origins: &CorsOrigins, held: Arc<Notify>) -> (Api, App, watch::
             "let go"
         }),
     );
-    let api = api(routes, description, app.clone(), cors_origins, 0);
+    let api = api(routes, app.clone(), cors_origins, 0);
     (api, app, stop)
 }
 
@@ -207,8 +207,8 @@ async fn writes_that_are_refused_unread_are_counted() {
 async fn a_node_is_ready_until_it_cannot_take_writes() {
     let ready = |inner: Inner| async {
         let app = App::new(inner);
-        let (routes, description) = openapi::described_routes();
-        let answer = ask_of(&api(routes, description, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
+        let (routes, _) = openapi::described_routes();
+        let answer = ask_of(&api(routes, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
         (answer.status.as_u16(), answer.body)
     };
     let inner = || {

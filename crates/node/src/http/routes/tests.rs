@@ -100,8 +100,8 @@ impl Node {
             free_bytes,
             reserve_bytes: 1,
         });
-        let (routes, description) = crate::http::openapi::described_routes();
-        let router = crate::http::router(routes, description, app.clone(), &CorsOrigins::None);
+        let (routes, _) = crate::http::openapi::described_routes();
+        let router = crate::http::router(routes, app.clone(), &CorsOrigins::None);
         (Self { app, router, stop }, writer)
     }
 
