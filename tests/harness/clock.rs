@@ -41,7 +41,10 @@ impl Clock {
     #[must_use]
     pub fn given_to(&self, start: Start) -> Start {
         static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
-        let library = LIBRARY.get_or_init(|| build("plimsoll-test-clock").join("libplimsoll_test_clock.so"));
+        let library = LIBRARY.get_or_init(|| {
+            let named = std::env::var_os("PLIMSOLL_TEST_CLOCK_LIBRARY").map(PathBuf::from);
+            named.unwrap_or_else(|| build(["--package", "plimsoll-test-clock"]).join("libplimsoll_test_clock.so"))
+        });
         let text = |path: &Path| path.to_str().expect("these paths are Unicode").to_owned();
         start.variable("LD_PRELOAD", &text(library)).variable("PLIMSOLL_TEST_CLOCK", &text(&self.file))
     }

@@ -40,19 +40,23 @@ pub fn binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| {
         let named = std::env::var_os("PLIMSOLL_TEST_BINARY").map(PathBuf::from);
-        named.unwrap_or_else(|| build("plimsoll-cli").join("plimsoll"))
+        named.unwrap_or_else(|| {
+            // Tests share the dependencies of the whole workspace. Measurements need the features of the program that is shipped.
+            let what = if cfg!(debug_assertions) { ["--bin", "plimsoll"] } else { ["--package", "plimsoll-cli"] };
+            build(what).join("plimsoll")
+        })
     })
 }
 
-/// Builds a package in the profile of this process. Returns where it lies.
-pub(crate) fn build(package: &str) -> PathBuf {
+/// Builds a package or a program in the profile of this process. Returns the folder of that profile.
+pub(crate) fn build(what: [&str; 2]) -> PathBuf {
     // Tests lie in target/<profile>/deps, programs beside what they run.
     let this = std::env::current_exe().expect("a process has a path");
     let folder = this.parent().expect("it is a file in a folder");
     let folder = if folder.ends_with("deps") { folder.parent() } else { Some(folder) };
     let folder = folder.expect("tests lie in a folder of the profile's");
     let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    build.current_dir(root()).args(["build", "--quiet", "--locked", "--package", package]);
+    build.current_dir(root()).args(["build", "--locked"]).args(what);
     if !folder.ends_with("debug") {
         build.arg("--profile").arg(folder.file_name().expect("it is called as the profile is"));
     }
@@ -62,7 +66,7 @@ pub(crate) fn build(package: &str) -> PathBuf {
             build.env_remove(name);
         }
     }
-    assert!(build.status().is_ok_and(|status| status.success()), "{package} builds");
+    assert!(build.status().is_ok_and(|status| status.success()), "{what:?} builds");
     folder.to_owned()
 }
 

@@ -1,6 +1,6 @@
 //! Bytes that others hold: what is written today must be what was written before.
 //!
-//! `PLIMSOLL_GOLDEN=write cargo test -p plimsoll-tests golden` (or `cargo tidy-up`) writes what is missing or has
+//! `PLIMSOLL_GOLDEN=write cargo test --test e2e golden` (or `cargo tidy-up`) writes what is missing or has
 //! changed. A new file is a new version; a changed one breaks somebody.
 
 mod environments;

@@ -5,15 +5,15 @@ use super::{simulate, text};
 /// Under all kinds of faults.
 #[test]
 fn clusters_keep_their_promises() {
-    let output = simulate(&["run", "--seed", "1", "--seeds", "12", "--seconds", "8"]);
+    let output = simulate(&["run", "--seed", "1", "--seeds", "4", "--seconds", "8"]);
     assert!(output.status.success(), "{}", text(&output));
-    assert_eq!(text(&output).matches(": sound;").count(), 12, "{}", text(&output));
+    assert_eq!(text(&output).matches(": sound;").count(), 4, "{}", text(&output));
 }
 
 /// Byte for byte, messages between hosts included.
 #[test]
 fn a_seed_is_one_run() {
-    let output = simulate(&["run", "--seed", "1", "--seeds", "4", "--seconds", "5", "--twice"]);
+    let output = simulate(&["run", "--seed", "1", "--seeds", "2", "--seconds", "5", "--twice"]);
     assert!(output.status.success(), "{}", text(&output));
 }
 

@@ -27,7 +27,7 @@ const PROGRAMS: [(&str, &str); 12] = [
 ///
 /// # Errors
 /// [`Trouble::NotRun`] if a tool cannot be installed; [`Trouble::Failed`], with what was found above it.
-pub fn check(program: &Path) -> Result<(), Trouble> {
+pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
     tools::programs(&PROGRAMS)?;
     let (python, path) = (tools::deployment_tests()?, tools::path_with_helm()?);
     let scripts = "git grep --untracked -lE '^#!.*sh$' deploy | xargs shellcheck";

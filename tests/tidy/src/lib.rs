@@ -4,16 +4,21 @@
 
 #![expect(clippy::print_stdout, reason = "these are programs for a terminal")]
 
-pub mod deployments;
-pub mod manifests;
+mod deployments;
+mod manifests;
 mod node;
-pub mod npm;
-pub mod schema_fuzz;
+mod npm;
+mod rust_tests;
+mod schema_fuzz;
+pub mod selection;
+mod simulation;
+pub mod steps;
+pub mod summary;
 pub mod tools;
 
+use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
 
 /// Why a step did not succeed.
 #[derive(Debug)]
@@ -22,6 +27,29 @@ pub enum Trouble {
     Failed(String),
     /// It could not run here.
     NotRun(String),
+}
+
+/// How many seeds and rounds the steps run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Depth {
+    /// As many as CI waits for.
+    Usual,
+    /// `--long`.
+    Long,
+}
+
+impl Depth {
+    /// The flag that selects it.
+    #[must_use]
+    pub fn flag(self) -> Option<&'static str> {
+        (self == Self::Long).then_some("--long")
+    }
+}
+
+/// The file to which tests that cannot run here add a line each.
+#[must_use]
+pub fn not_run_file() -> PathBuf {
+    tools::target().join("verify/tests-not-run.txt")
 }
 
 /// The root of the workspace.
@@ -34,14 +62,16 @@ pub fn root() -> PathBuf {
     here.ancestors().nth(2).expect("tests/tidy lies two folders below the root").to_path_buf()
 }
 
-/// Runs a command in the root of the workspace, its output going to the terminal.
+/// Runs a command, by default in the root of the workspace. Its output goes to that of this process.
 ///
 /// # Errors
 /// [`Trouble::Failed`] with the command, if it fails or cannot be started.
 pub fn run(command: &mut Command) -> Result<(), Trouble> {
     let shown = show(command);
-    let status = command.current_dir(root()).status();
-    match status {
+    if command.get_current_dir().is_none() {
+        command.current_dir(root());
+    }
+    match command.status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(Trouble::Failed(format!("`{shown}` ended with {status}"))),
         Err(error) => Err(Trouble::Failed(format!("`{shown}` could not be started: {error}"))),
@@ -57,28 +87,18 @@ pub fn succeeds(command: &mut Command) -> bool {
 /// The `cargo` that runs this program.
 #[must_use]
 pub fn cargo() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // They describe this program. Build scripts that watch them would run again, and their dependants would be compiled again.
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+            cargo.env_remove(name);
+        }
+    }
+    cargo
 }
 
 fn show(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name().unwrap_or_default().to_string_lossy();
     let arguments = command.get_args().map(|argument| format!(" {}", argument.to_string_lossy()));
     std::iter::once(program.into_owned()).chain(arguments).collect()
-}
-
-/// Tells what begins and how it ended.
-///
-/// # Errors
-/// What the step fails with.
-pub fn step(name: &str, work: impl FnOnce() -> Result<(), Trouble>) -> Result<(), Trouble> {
-    println!("\n── {name}");
-    let begun = Instant::now();
-    let outcome = work();
-    let word = match &outcome {
-        Ok(()) => "ok",
-        Err(Trouble::Failed(_)) => "FAILED",
-        Err(Trouble::NotRun(_)) => "NOT RUN",
-    };
-    println!("── {name}: {word} ({:.0} s)", begun.elapsed().as_secs_f64());
-    outcome
 }

@@ -13,7 +13,7 @@ const SCRIPT: &str = "tests/tidy/manifests.py";
 ///
 /// # Errors
 /// [`Trouble::Failed`], with what was found above it.
-pub fn compare(python: &Python, program: &Path) -> Result<(), Trouble> {
+pub(crate) fn compare(python: &Python, program: &Path) -> Result<(), Trouble> {
     let rules = ["check", "--quiet", "--no-cache", "--line-length=140", "--select=ANN,B,E,F,I,UP,W"];
     run(python.program("ruff").args(rules).arg(SCRIPT))?;
     run(python.program("mypy").args(["--strict", "--no-error-summary", "--cache-dir=/dev/null", SCRIPT]))?;

@@ -16,7 +16,7 @@ pub(crate) struct Node(Child);
 impl Node {
     /// Starts one on an empty folder of this name, beside the tools.
     pub(crate) fn start(program: &Path, data: &str) -> Result<Self, Trouble> {
-        let data = tools::folder().with_file_name(data);
+        let data = tools::target().join(data);
         let _ = fs::remove_dir_all(&data);
         Command::new(program)
             .current_dir(root())

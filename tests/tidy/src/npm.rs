@@ -14,7 +14,7 @@ const MADE: [&str; 3] = ["node_modules", "dist", "generated"];
 ///
 /// # Errors
 /// [`Trouble::NotRun`] without npm, its registry or a browser; [`Trouble::Failed`], with what was found above it.
-pub fn check_client(program: &Path) -> Result<(), Trouble> {
+pub(crate) fn check_client(program: &Path) -> Result<(), Trouble> {
     // The types of its calls come from the API.
     check("crates/client/npm", &["docs/openapi.json", "LICENSE"], &["lint", "build", "lint:package", "test"], program)
 }
@@ -23,14 +23,14 @@ pub fn check_client(program: &Path) -> Result<(), Trouble> {
 ///
 /// # Errors
 /// Like [`check_client`].
-pub fn check_console(program: &Path) -> Result<(), Trouble> {
+pub(crate) fn check_console(program: &Path) -> Result<(), Trouble> {
     check("tests/console", &["crates/node/src/http/console/assets"], &["lint", "test"], program)
 }
 
 /// Runs scripts in a copy of a package and of the `others` that it reads, so that nothing is written beside the source.
 fn check(package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
     tools::programs(&[("npm", "npm"), ("chromium", "chromium")])?;
-    let copy = tools::folder().with_file_name("npm");
+    let copy = tools::target().join("npm");
     for path in others.iter().chain([&package]) {
         let (from, to) = (root().join(path), copy.join(path));
         let copied = fs::create_dir_all(to.parent().unwrap_or(&copy))

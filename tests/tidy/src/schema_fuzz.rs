@@ -5,10 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::node::{Node, TOKEN};
-use crate::{Trouble, root, run};
-
-/// Requests of each kind and operation: a minute or two in all.
-const EXAMPLES: &str = "100";
+use crate::{Depth, Trouble, root, run};
 
 /// Which 5xx are no failures of the node, and how long it is asked to wait.
 const SETTINGS: &str = "tests/tidy/schemathesis.toml";
@@ -37,13 +34,18 @@ const EXCLUDED_CHECKS: &str = "positive_data_acceptance";
 ///
 /// # Errors
 /// [`Trouble::Failed`], with what schemathesis printed above it.
-pub fn run_against_node(mut schemathesis: Command, program: &Path) -> Result<(), Trouble> {
+pub(crate) fn run_against_node(mut schemathesis: Command, program: &Path, depth: Depth) -> Result<(), Trouble> {
+    // Requests of each kind and operation.
+    let examples = match depth {
+        Depth::Usual => "20",
+        Depth::Long => "100",
+    };
     let mut node = Node::start(program, "schema-fuzz-data")?;
     let url = node.url()?;
     schemathesis.args(["--config-file", SETTINGS, "run", "docs/openapi.json", "--url", &url]);
     schemathesis.args(["--header", &format!("Authorization: Bearer {TOKEN}")]);
     // The same requests each time, so no seed and no memory of earlier runs.
-    schemathesis.args(["--generation-deterministic", "--max-examples", EXAMPLES]);
+    schemathesis.args(["--generation-deterministic", "--max-examples", examples]);
     schemathesis.args(["--request-timeout", ANSWER_MAX, "--exclude-checks", EXCLUDED_CHECKS]);
     schemathesis.args(EXCLUDED.iter().flat_map(|path| ["--exclude-path", path]));
     let ran = run(&mut schemathesis);

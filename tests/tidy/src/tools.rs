@@ -2,14 +2,14 @@
 
 use std::env;
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::path::PathBuf;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::{Trouble, cargo, root, run, succeeds};
 
 /// The version of cargo-deny the checks are written for.
-const CARGO_DENY: &str = "0.19.9";
+const CARGO_DENY: &str = "0.19.0";
 
 /// The version of schemathesis the checks are written for.
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
@@ -21,33 +21,49 @@ const ENCODERS: [&str; 5] = ["cbor2==6.3.0", "rfc8785==0.1.4", "blake3==1.0.12",
 const DEPLOYMENT_TESTS: [&str; 5] =
     ["pytest==9.2.0", "PyYAML==6.0.5", "kubernetes-validate==1.37.0", "jsonschema==4.26.0", "ruff==0.17.8"];
 
-/// Where tools are installed: beside the build, never into the user's home.
+/// The folder of everything that is built or installed.
 #[must_use]
-pub fn folder() -> PathBuf {
-    let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    target.join("tools")
+pub fn target() -> PathBuf {
+    env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), |target| root().join(target))
 }
 
-/// A `cargo deny` to run, built from source where there is none yet.
+/// A file that the step `build` has made.
+#[must_use]
+pub fn built(name: &str) -> PathBuf {
+    target().join("debug").join(name)
+}
+
+/// Where tools are installed: beside the build, never into the user's home.
+fn folder() -> PathBuf {
+    target().join("tools")
+}
+
+/// A `cargo deny` to run: the machine's, that of conda-forge, or else one that is built from source.
 ///
 /// # Errors
 /// [`Trouble::NotRun`] where it cannot be installed.
 pub fn cargo_deny() -> Result<Command, Trouble> {
-    let installed = folder().join("bin/cargo-deny");
-    if installed.exists() {
-        return Ok(Command::new(installed));
-    }
+    let prefix = folder().join("cargo-deny");
+    let installed = prefix.join("bin/cargo-deny");
     if succeeds(Command::new("cargo-deny").arg("--version")) {
         return Ok(Command::new("cargo-deny"));
     }
+    if installed.exists() || from_conda_forge(&format!("cargo-deny={CARGO_DENY}"), &prefix).is_ok() {
+        return Ok(Command::new(installed));
+    }
     let mut install = cargo();
     install.args(["install", "cargo-deny", "--locked", "--no-default-features", "--version", CARGO_DENY]);
-    install.arg("--root").arg(folder());
+    install.arg("--root").arg(prefix);
     // It runs for a second: to optimize it takes minutes.
     install.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0").env("CARGO_PROFILE_RELEASE_LTO", "off");
     install.env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16").env("CARGO_PROFILE_RELEASE_DEBUG", "false");
     run(&mut install).map_err(|_| Trouble::NotRun("cargo-deny is not there and cannot be installed".into()))?;
     Ok(Command::new(installed))
+}
+
+fn from_conda_forge(package: &str, prefix: &Path) -> Result<(), Trouble> {
+    let mut install = Command::new("micromamba");
+    run(install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(prefix).arg(package))
 }
 
 /// Python programs in an environment of their own.
@@ -111,12 +127,8 @@ pub fn path_with_helm() -> Result<OsString, Trouble> {
     let mut path = env::var_os("PATH").unwrap_or_default();
     path.extend([OsStr::new(":"), prefix.join("bin").as_os_str()]);
     if !succeeds(Command::new("helm").env("PATH", &path).arg("version")) {
-        let mut install = Command::new("micromamba");
-        install
-            .args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"])
-            .arg(prefix)
-            .arg("kubernetes-helm");
-        run(&mut install).map_err(|_| Trouble::NotRun("helm is not there, and micromamba cannot install it".into()))?;
+        from_conda_forge("kubernetes-helm", &prefix)
+            .map_err(|_| Trouble::NotRun("helm is not there, and micromamba cannot install it".into()))?;
     }
     Ok(path)
 }
@@ -136,12 +148,15 @@ pub fn programs(wanted: &[(&str, &str)]) -> Result<(), Trouble> {
     if !is_root() {
         return Err(lacking());
     }
+    // Steps run side by side, and apt fails if another one has its lock.
+    let lock = File::create(target().join("verify/apt.lock")).map_err(|_| lacking())?;
+    lock.lock().map_err(|_| lacking())?;
     run(Command::new("apt-get").args(["-qq", "update"])).map_err(|_| lacking())?;
-    run(Command::new("apt-get").args(["-qq", "install", "-y"]).args(&packages)).map_err(|_| lacking())
+    run(Command::new("apt-get").args(["-qq", "install", "-y", "--no-install-recommends"]).args(&packages))
+        .map_err(|_| lacking())
 }
 
 /// Whether this process may mount file systems and make network namespaces.
-#[must_use]
-pub fn is_root() -> bool {
+fn is_root() -> bool {
     Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout.trim_ascii() == b"0")
 }

@@ -1,8 +1,8 @@
 //! `cargo tidy-up`: writes what can be written by a machine, and checks nothing.
 
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use plimsoll_tidy::{Trouble, cargo, run, step};
+use plimsoll_tidy::{Trouble, cargo, run};
 
 fn main() -> ExitCode {
     match tidy_up() {
@@ -12,13 +12,8 @@ fn main() -> ExitCode {
 }
 
 fn tidy_up() -> Result<(), Trouble> {
-    step("format", || run(cargo().args(["fmt", "--all"])))?;
-    step("OpenAPI document and golden files", || {
-        let mut write: Command = cargo();
-        write.env("PLIMSOLL_GOLDEN", "write");
-        // The tests of the program have the reference of its commands.
-        let packages =
-            ["--package", "plimsoll-tests", "--test", "it", "--package", "plimsoll-cli", "--bin", "plimsoll"];
-        run(write.args(["test", "--quiet"]).args(packages).arg("golden"))
-    })
+    run(cargo().args(["fmt", "--all"]))?;
+    // The tests of the program have the reference of its commands.
+    let golden_tests = ["test", "--quiet", "--test", "e2e", "--bin", "plimsoll", "golden"];
+    run(cargo().env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
 }

@@ -1,0 +1,100 @@
+//! The tests in Rust: those of `cargo test`, and the slower ones that it leaves out.
+//!
+//! The slower ones are started without cargo, which would wait for the lock on the target folder while the lints run.
+
+use std::num::NonZero;
+use std::process::Command;
+use std::{env, fs, thread};
+
+use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
+
+/// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
+const TEST_THREADS_MIN: usize = 6;
+
+/// A test program that a later step runs.
+struct Suite {
+    /// The name of its target.
+    name: &'static str,
+    /// The folder of its package.
+    folder: &'static str,
+}
+
+const END_TO_END: Suite = Suite { name: "e2e", folder: "tests" };
+const SIMULATOR: Suite = Suite { name: "simulator", folder: "sim" };
+const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
+
+/// What a newcomer runs.
+pub(crate) fn quick(_: Depth) -> Result<(), Trouble> {
+    run(cargo().args(["test", "--locked", "--no-fail-fast"]))
+}
+
+/// Builds the programs and the suites, and gives each suite a name without a hash.
+pub(crate) fn build(_: Depth) -> Result<(), Trouble> {
+    let suites = [END_TO_END, SIMULATOR, GIT];
+    let mut build = cargo();
+    build.args(["build", "--locked", "--quiet", "--lib", "--bins"]);
+    build.args(suites.iter().flat_map(|suite| ["--test", suite.name]));
+    run(&mut build)?;
+    let failed = |error: std::io::Error| Trouble::Failed(format!("the tests cannot be found: {error}"));
+    let messages = build.args(["--message-format", "json"]).output().map_err(failed)?.stdout;
+    let messages = String::from_utf8_lossy(&messages);
+    for Suite { name, .. } in suites {
+        let mut programs = messages.split("\"executable\":\"").skip(1).filter_map(|rest| rest.split('"').next());
+        let program = programs.find(|path| path.contains(&format!("/deps/{name}-")));
+        let program = program.ok_or_else(|| Trouble::Failed(format!("cargo has not built the test {name}")))?;
+        let link = tools::built(name);
+        let _ = fs::remove_file(&link);
+        fs::hard_link(program, link).map_err(failed)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
+    install(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
+    install(&[("ip", "iproute2"), ("iptables", "iptables")]);
+    install(&[("/usr/sbin/sshd", "openssh-server"), ("curl", "curl")]);
+    let mut tests = END_TO_END.command_with_own_mounts();
+    tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
+    tests.env("PLIMSOLL_TEST_CLOCK_LIBRARY", tools::built("libplimsoll_test_clock.so"));
+    if env::var_os("RUST_TEST_THREADS").is_none() {
+        let cores = thread::available_parallelism().map_or(1, NonZero::get);
+        tests.env("RUST_TEST_THREADS", cores.max(TEST_THREADS_MIN).to_string());
+    }
+    if depth == Depth::Long {
+        tests.env("PLIMSOLL_TEST_ROUNDS", "20");
+    }
+    // `cargo test` has left these out if their server was not installed yet.
+    let of_servers = run(GIT.command().arg("ssh::"));
+    run(&mut tests).and(of_servers)
+}
+
+pub(crate) fn simulator(_: Depth) -> Result<(), Trouble> {
+    install(&[("chromium", "chromium")]);
+    run(&mut SIMULATOR.command())
+}
+
+/// If that fails, the tests that need the programs report that they have not run.
+fn install(programs: &[(&str, &str)]) {
+    let _ = tools::programs(programs);
+}
+
+impl Suite {
+    fn command(&self) -> Command {
+        self.in_folder(Command::new(tools::built(self.name)))
+    }
+
+    /// A container of a step that runs beside it would inherit its disks, and keep them mounted.
+    fn command_with_own_mounts(&self) -> Command {
+        if !succeeds(Command::new("unshare").args(["--mount", "true"])) {
+            return self.command();
+        }
+        let mut unshare = Command::new("unshare");
+        unshare.arg("--mount").arg(tools::built(self.name));
+        self.in_folder(unshare)
+    }
+
+    fn in_folder(&self, mut command: Command) -> Command {
+        command.current_dir(root().join(self.folder)).env("PLIMSOLL_TESTS_NOT_RUN", not_run_file());
+        command
+    }
+}

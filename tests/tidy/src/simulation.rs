@@ -1,0 +1,57 @@
+//! The steps that run simulated clusters.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, RandomState};
+use std::process::Command;
+use std::{fs, io};
+
+use crate::{Depth, Trouble, cargo, root, run, tools};
+
+/// The scenarios that come with the simulation.
+const SCENARIOS: &str = "sim/scenarios";
+
+/// A run that takes longer hangs, in seconds. It may have a small share of a core.
+const PATIENCE_S: &str = "900";
+
+/// Runs new seeds of the standard scenario, and of each ready one. The tests have the first fixed seeds.
+pub(crate) fn seeds(depth: Depth) -> Result<(), Trouble> {
+    // Drawn here, so that the summary at the end of a long log has a command that reproduces the failure.
+    let fresh = (RandomState::new().hash_one(0) % 1_000_000_000).to_string();
+    let simulate = |what: &[&str], seeds, seed| {
+        let mut simulation = Command::new(tools::built("plimsoll-sim"));
+        simulation.arg("run").args(what).args(["--seeds", seeds, "--patience", PATIENCE_S, "--seed", seed]);
+        run(&mut simulation)
+    };
+    let (standard_seeds, scenario_seeds) = match depth {
+        Depth::Usual => ("6", "1"),
+        Depth::Long => ("25", "2"),
+    };
+    if depth == Depth::Long {
+        simulate(&["--seconds", "10"], standard_seeds, "1")?;
+        simulate(&["--seconds", "8"], "12", "1")?;
+        simulate(&["--seconds", "5", "--twice"], "4", "1")?;
+    }
+    simulate(&["--seconds", "10"], standard_seeds, &fresh)?;
+    for scenario in scenarios()? {
+        println!("{scenario}:");
+        simulate(&[&scenario], scenario_seeds, &fresh)?;
+    }
+    Ok(())
+}
+
+fn scenarios() -> Result<BTreeSet<String>, Trouble> {
+    let listed = fs::read_dir(root().join(SCENARIOS)).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let files = listed.map_err(|error| Trouble::Failed(format!("{SCENARIOS} cannot be listed: {error}")))?;
+    Ok(files.iter().filter_map(|file| Some(file.path().file_stem()?.to_str()?.to_owned())).collect())
+}
+
+/// What the simulation would find, were it in the product.
+pub(crate) fn planted_bugs(_: Depth) -> Result<(), Trouble> {
+    let package = ["--package", "plimsoll-sim", "--features", "planted"];
+    run(cargo().args(["test", "--quiet", "--locked", "--profile", "sim"]).args(package).args([
+        "--test",
+        "simulator",
+        "--",
+        "planted",
+    ]))
+}

@@ -1,0 +1,134 @@
+//! The steps of `cargo verify`.
+
+use std::path::PathBuf;
+
+use crate::{Depth, Trouble, cargo, deployments, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools};
+
+/// The step that builds the programs and tests that later steps run.
+pub const BUILD: &str = "build";
+
+/// One check.
+#[derive(Debug)]
+pub struct Step {
+    /// Its name on the command line.
+    pub name: &'static str,
+    /// What it checks.
+    pub meaning: &'static str,
+    /// Where it runs.
+    pub lane: Lane,
+    /// The least depth at which it runs without being named.
+    pub depth: Depth,
+    /// Whether it needs [`BUILD`].
+    pub runs_programs: bool,
+    /// The check itself.
+    pub work: fn(Depth) -> Result<(), Trouble>,
+}
+
+/// Steps of one lane run one after the other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lane {
+    /// Before all others.
+    First,
+    /// Keeps all cores busy. Only this lane compiles, as cargo locks the target folder.
+    Computing,
+    /// Waits for nodes.
+    EndToEnd,
+    /// Waits for downloads, browsers and other tools.
+    Tools,
+}
+
+impl Lane {
+    /// The lanes that run side by side.
+    pub const PARALLEL: [Self; 3] = [Self::Computing, Self::EndToEnd, Self::Tools];
+}
+
+impl Step {
+    const fn new(
+        lane: Lane,
+        name: &'static str,
+        meaning: &'static str,
+        work: fn(Depth) -> Result<(), Trouble>,
+    ) -> Self {
+        Self { name, meaning, lane, depth: Depth::Usual, runs_programs: false, work }
+    }
+
+    const fn after_build(self) -> Self {
+        Self { runs_programs: true, ..self }
+    }
+
+    const fn long(self) -> Self {
+        Self { depth: Depth::Long, ..self }
+    }
+}
+
+/// All steps, in their order within each lane.
+pub static STEPS: [Step; 17] = [
+    Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
+    Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
+    Step::new(Lane::Computing, "format", "rustfmt", format),
+    Step::new(Lane::Computing, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
+    Step::new(Lane::Computing, "lints", "clippy", lints),
+    Step::new(Lane::Computing, "docs", "rustdoc", documentation),
+    Step::new(Lane::Computing, "shipped", "the program compiles without the features of tests", shipped),
+    Step::new(Lane::Computing, "fuzz-targets", "the fuzz targets compile", fuzz_targets).long(),
+    Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
+    Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
+    Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
+        .after_build(),
+    Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |_| deployments::check(&program()))
+        .after_build(),
+    Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
+    Step::new(Lane::Tools, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
+    Step::new(Lane::Tools, "api-fuzz", "requests that are drawn from the OpenAPI document", api_fuzz).after_build(),
+    Step::new(Lane::Tools, "manifests", "other encoders write the same manifests", other_encoders).after_build(),
+    Step::new(Lane::Tools, "licences", "licences and sources of the dependencies", licences),
+];
+
+fn program() -> PathBuf {
+    tools::built("plimsoll")
+}
+
+fn format(_: Depth) -> Result<(), Trouble> {
+    run(cargo().args(["fmt", "--all", "--check"]))
+}
+
+fn lints(_: Depth) -> Result<(), Trouble> {
+    // `--all-targets` leaves out the tests that `cargo test` does not run.
+    let targets = ["--all-targets", "--test", "*"];
+    run(cargo().args(["clippy", "--locked", "--quiet"]).args(targets).args(["--", "--deny", "warnings"]))
+}
+
+fn documentation(_: Depth) -> Result<(), Trouble> {
+    let mut doc = cargo();
+    doc.env("RUSTDOCFLAGS", "--deny warnings");
+    run(doc.args(["doc", "--no-deps", "--locked", "--quiet", "--document-private-items"]))
+}
+
+/// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
+fn shipped(depth: Depth) -> Result<(), Trouble> {
+    let check = |package| run(cargo().args(["check", "--quiet", "--locked", "--package", package]));
+    check("plimsoll-cli")?;
+    if depth == Depth::Long { check("plimsoll-sim") } else { Ok(()) }
+}
+
+/// The targets are run, over their corpora, among the tests; here they only have to build as a fuzzer builds them.
+fn fuzz_targets(_: Depth) -> Result<(), Trouble> {
+    // Nothing is linked, so the fuzzer's own C++ need not be compiled: a library is named instead, and never opened.
+    run(cargo()
+        .env("CUSTOM_LIBFUZZER_PATH", tools::target().join("libfuzzer.a"))
+        .args(["check", "--quiet", "--locked", "--manifest-path", "tests/fuzz/Cargo.toml", "--target-dir"])
+        .arg(tools::target()))
+}
+
+fn api_fuzz(depth: Depth) -> Result<(), Trouble> {
+    schema_fuzz::run_against_node(tools::schemathesis()?, &program(), depth)
+}
+
+fn other_encoders(_: Depth) -> Result<(), Trouble> {
+    manifests::compare(&tools::encoders()?, &program())
+}
+
+fn licences(_: Depth) -> Result<(), Trouble> {
+    let mut deny = tools::cargo_deny()?;
+    run(deny.args(["--workspace", "--all-features", "check", "--hide-inclusion-graph", "licenses", "bans", "sources"]))
+}
