@@ -1,5 +1,7 @@
 //! Whole clusters of the product in one thread: simulated time, sockets, clocks and disks, everything drawn from a seed.
 //!
+//! Compile a program that uses this crate with `RUSTFLAGS='--cfg tokio_unstable'`. Otherwise a seed does not give the same run twice.
+//!
 //! - [`world`]: one run: hosts, clients, faults, then recovery, then the checks.
 //! - [`host`], [`net`]: simulated machines and their network.
 //! - [`scenario`], [`plan`], [`faults`]: the setup of a run, and its faults.

@@ -5,6 +5,7 @@ mod cli;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use anyhow::anyhow;
 use clap::{Parser, Subcommand};
 
 /// The exit code if a run violated an invariant or an assertion.
@@ -12,6 +13,13 @@ const BROKEN: u8 = 1;
 
 /// The exit code where something could not be done: a scenario that is wrong, a run that could not be made.
 const FAILED: u8 = 2;
+
+/// Without this flag tokio seeds its scheduler from the system, and turmoil misses the panics of tasks. `cargo install --git` does not
+/// read the `.cargo/config.toml` that sets it.
+const NOT_REPLAYABLE: &str = "\
+this build cannot replay a seed, because it was compiled without `--cfg tokio_unstable`. Install it again, with the URL of \
+Plimsoll's repository:
+  RUSTFLAGS='--cfg tokio_unstable' cargo install --force --locked --profile sim --git URL plimsoll-sim";
 
 #[derive(Parser)]
 #[command(name = "plimsoll-sim", version, about = "Runs clusters of plimsoll in simulated time, each run from a seed.")]
@@ -46,6 +54,15 @@ enum Command {
     },
 }
 
+impl Command {
+    const fn simulates(&self) -> bool {
+        match self {
+            Self::Run(_) | Self::Scale(_) | Self::Child { .. } => true,
+            Self::Scenarios | Self::Show(_) | Self::Check(_) | Self::Plan(_) | Self::Model(_) => false,
+        }
+    }
+}
+
 fn is_closed_pipe(error: &(dyn std::error::Error + 'static)) -> bool {
     error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
 }
@@ -53,6 +70,7 @@ fn is_closed_pipe(error: &(dyn std::error::Error + 'static)) -> bool {
 fn main() -> ExitCode {
     let Line { command } = Line::parse();
     let done = match &command {
+        command if command.simulates() && !cfg!(tokio_unstable) => Err(anyhow!(NOT_REPLAYABLE)),
         Command::Run(arguments) => cli::run::run(arguments),
         Command::Scenarios => cli::scenarios::list(),
         Command::Show(arguments) => cli::scenarios::show(arguments),
@@ -71,4 +89,17 @@ fn main() -> ExitCode {
         let _ = writeln!(io::stderr(), "plimsoll-sim: {error:#}");
         ExitCode::from(FAILED)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_refusal_and_the_manual_give_the_flag_that_the_workspace_sets() {
+        let install = "RUSTFLAGS='--cfg tokio_unstable' cargo install ";
+        assert!(include_str!("../../.cargo/config.toml").contains(r#"rustflags = ["--cfg", "tokio_unstable"]"#));
+        assert!(NOT_REPLAYABLE.contains(install));
+        assert!(include_str!("../../docs/scenarios.md").contains(install));
+    }
 }
