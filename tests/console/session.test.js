@@ -154,6 +154,10 @@ test("plimsoll dev prints an address that needs no sign-in, and tells a story", 
   await isSound(tab);
   await tab.locator("#q-help").getByRole("link").click();
   await shows(tab, "In eu-production, not yet in us-production");
+  if (process.env.README_SCREENSHOT) {
+    await tab.setViewportSize({ width: 1100, height: 600 });
+    await tab.screenshot({ path: process.env.README_SCREENSHOT, fullPage: true });
+  }
   await tab.goto(`${printed.console}/artifact?id=spec-remember-device`);
   await shows(tab, ["acme/auth#52 counts", "acme/auth#51 was replaced"]);
   await isSound(tab);

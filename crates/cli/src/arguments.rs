@@ -50,7 +50,7 @@ Examples:
     $ plimsoll dev
 
   See how far a pull request has come, and what it waits for:
-    $ plimsoll where acme/web#7
+    $ plimsoll where acme/web#3
 
   Post the status of a spec, then read it:
     $ plimsoll post transition.json
@@ -137,9 +137,8 @@ impl Global {
 pub(crate) enum Command {
     /// Start a cluster on this machine, with a guided tour
     ///
-    /// It has three nodes in three regions, with real data. The tour shows a transition, a retry, a refusal and a cursor with their
-    /// responses, the state at each node, how a node that was cut off catches up, and how a commit breaks its branch. The nodes run until
-    /// Ctrl-C.
+    /// It has three nodes in three regions, with real data. The tour posts a transition and reads its cursor, cuts a node off and
+    /// reconnects it, follows a change to production, and kills the leader of the ledger. The nodes run until Ctrl-C.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev

@@ -47,7 +47,7 @@ pub(crate) struct DevArguments {
     /// The other nodes use the next ports, or any free ones.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// The storage engine of new data directories: fjall, redb or sled.
+    /// The storage engine of new data directories: fjall, redb or sled. Without it the third node has sled, and the others have fjall.
     #[arg(long, value_name = "NAME", value_parser = |text: &str| text.parse::<EngineKind>())]
     engine: Option<EngineKind>,
     /// Origins of web pages that may call the nodes from a browser, such as http://localhost:5173, separated by commas; * for all.

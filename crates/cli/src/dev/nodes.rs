@@ -46,6 +46,8 @@ pub(super) struct Site {
     pub(super) region: String,
     /// Where it serves.
     pub(super) url: String,
+    /// The storage engine of its projections.
+    pub(super) engine: EngineKind,
     /// A client of this node alone.
     pub(super) client: Client,
     /// Settings to start it with again, at the same addresses.
@@ -66,8 +68,11 @@ pub(super) async fn start(
     for place in 0..count {
         let seeds: Vec<&str> = running.iter().filter_map(RunningNode::peer_address).collect();
         let region = region(place);
+        let folder = folder(data, place);
+        let engine = arguments.engine.or_else(|| engine_in(&folder)).unwrap_or_else(|| default_engine(place));
         let mut flags = vec![
-            ("data_dir", folder(data, place).display().to_string()),
+            ("data_dir", folder.display().to_string()),
+            ("engine", engine.to_string()),
             ("listen", listen(arguments.listen, place).to_string()),
             ("tokens", format!("{TENANT}:{SECRET}:read+write+admin")),
             ("shutdown_grace_s", SHUTDOWN_GRACE_S.to_owned()),
@@ -81,7 +86,6 @@ pub(super) async fn start(
                 ("pulse_ms", PULSE_MS.to_owned()),
             ]);
         }
-        flags.extend(arguments.engine.map(|engine| ("engine", engine.to_string())));
         flags.extend(arguments.cors_origins.clone().map(|origins| ("cors_origins", origins)));
         let file = repository.map(|repository| ("the demo's configuration".into(), repository.configuration()));
         let mut settings = Sources { file, flags, ..Sources::default() };
@@ -96,7 +100,7 @@ pub(super) async fn start(
                 .for_each(|(_, value)| value.clone_from(&address));
         }
         running.push(node);
-        sites.push(Site { region, client: Client::builder(&url).token(SECRET).build()?, url, settings });
+        sites.push(Site { region, engine, client: Client::builder(&url).token(SECRET).build()?, url, settings });
     }
     Ok(sites)
 }
@@ -127,7 +131,16 @@ fn folder(data: &Path, place: usize) -> PathBuf {
 }
 
 fn holds_store(folder: &Path) -> bool {
-    EngineKind::ALL.iter().any(|kind| folder.join(kind.name()).is_dir())
+    engine_in(folder).is_some()
+}
+
+fn engine_in(folder: &Path) -> Option<EngineKind> {
+    EngineKind::ALL.into_iter().find(|kind| folder.join(kind.name()).is_dir())
+}
+
+/// The third node stores in sled, to show that the nodes of a cluster may have different engines.
+fn default_engine(place: usize) -> EngineKind {
+    if place == 2 { EngineKind::Sled } else { EngineKind::default() }
 }
 
 /// The others would wait for a member whose data is there and which is not started.

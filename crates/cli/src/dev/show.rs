@@ -19,11 +19,12 @@ use plimsoll_client::wire::http::v1::{PostTransition, ProducedRef};
 use plimsoll_client::{CursorQuery, CursorState, PostOptions, Posted};
 use serde_json::{Value, json};
 
+use self::together::Equal;
 use super::node_control::NodeControl;
 use super::nodes::{SECRET, Site};
 use super::repository::Repository;
 use crate::failure::Failure;
-use crate::printer::{Lines, Printer, shell_word};
+use crate::printer::{Format, Lines, Printer, shell_word};
 
 /// 848 transitions of a real repository's pull requests, in time order.
 const TRACE: &str = include_str!("../../data/submitqueue.ndjson");
@@ -69,13 +70,15 @@ impl<'a> Stage<'a> {
             self.show_apart(&opened.transition_id).await?;
         }
         if self.sites.len() >= LEDGER_NODES_MIN {
-            self.show_ledger().await?;
-            self.show_package().await?;
+            // A node is cut off next, which leaves a quorum only once three nodes vote.
+            self.leader().await?;
             samples::write_directives(&self.first().client)
                 .await
                 .map_err(Failure::request("write the sample directives"))?;
             self.show_validation().await?;
             self.show_whereabouts().await?;
+            self.show_ledger().await?;
+            self.show_package().await?;
         }
         self.leave_open()
     }
@@ -89,23 +92,29 @@ impl<'a> Stage<'a> {
         self.printer.flush()
     }
 
+    /// People get one line, and programs get the body too.
     fn print_response(&mut self, title: &str, status: u16, body: &Value) -> Result<(), Failure> {
-        let pretty = serde_json::to_string_pretty(body).context("cannot write the result as JSON")?;
         let value = json!({"shows": title, "status": status, "body": body});
-        self.say(&value, || format!("{title}\n  {status}\n  {}\n", pretty.replace('\n', "\n  ")))
+        let problem = body["type"].as_str().and_then(|kind| kind.rsplit(':').next());
+        let problem = problem.map(|name| format!(": {name}")).unwrap_or_default();
+        self.say(&value, || format!("   {status}  {title}{problem}"))
+    }
+
+    /// A line for people only.
+    fn heading(&mut self, text: &str) -> Result<(), Failure> {
+        if self.printer.format() == Format::Json { Ok(()) } else { self.say(&Value::Null, || text.to_owned()) }
     }
 
     fn introduce(&mut self, place: &str) -> Result<(), Failure> {
-        let nodes: Vec<Value> = self.sites.iter().map(|site| json!({"region": site.region, "url": site.url})).collect();
+        let node = |site: &Site| json!({"region": site.region, "url": site.url, "engine": site.engine.name()});
+        let nodes: Vec<Value> = self.sites.iter().map(node).collect();
         let value = json!({"url": self.first().url, "token": SECRET, "data": place, "nodes": nodes});
         let text = match self.sites.as_slice() {
-            [only] => format!("A node is running at {}, with its data in {place}.\n", only.url),
+            [only] => format!("A node is running at {}, with its data in {place}.", only.url),
             sites => {
-                let lines: String = sites.iter().map(|site| format!("  {:<3} {}\n", site.region, site.url)).collect();
-                format!(
-                    "{} nodes in different regions form a cluster, with their data in {place}.\n{lines}",
-                    sites.len()
-                )
+                let nodes: Vec<String> =
+                    sites.iter().map(|site| format!("{} ({})", site.region, site.engine)).collect();
+                format!("{} nodes form a cluster, with their data in {place}: {}.", sites.len(), nodes.join(", "))
             }
         };
         self.say(&value, || text)
@@ -122,27 +131,19 @@ impl<'a> Stage<'a> {
         let with = |status: u16| statuses.iter().filter(|with| **with == status).count();
         let (accepted, repeated) = (with(201), with(200));
         let counts = json!({"accepted": accepted, "repeated": repeated});
-        let trace = format!(
-            "Imported the history of real pull requests, from uber/submitqueue: {accepted} transitions accepted, \
-             {repeated} already known."
-        );
+        let text =
+            || format!("Imported from uber/submitqueue: {accepted} transitions accepted, {repeated} already known.");
         if self.sites.len() == 1 {
-            return self.say(&json!({"imported": counts}), || format!("{trace}\n"));
+            return self.say(&json!({"imported": counts}), text);
         }
         let equal = together::equal(&self.sites).await?;
-        self.say(&json!({"imported": counts, "equal": equal.value()}), || {
-            format!(
-                "{trace}\nEach node received a part of it. {} ms later, all nodes had all of it.\n",
-                equal.after.as_millis()
-            )
-        })
+        self.say(&json!({"imported": counts, "equal": equal.value()}), text)
     }
 
     async fn show_one_node(&mut self, opened: &PostTransition) -> Result<(), Failure> {
-        let title = "1. Post a transition: a spec is now in review, and its pull request is being opened.";
-        self.post(title, opened).await?;
-        self.post("2. Post it again, like a client that did not receive the response: nothing changes.", opened)
-            .await?;
+        self.heading("1. Post a transition at one node, and read its cursor at any node.")?;
+        self.post(&format!("POST /projections/transitions: {ARTIFACT} is in review"), opened).await?;
+        self.post("the same again, as after a lost response: nothing changes", opened).await?;
         let unknown = PostTransition {
             transition_id: format!("{}-unknown", opened.transition_id),
             produced_refs: vec![ProducedRef::Resolved {
@@ -154,13 +155,9 @@ impl<'a> Stage<'a> {
             }],
             ..opened.clone()
         };
-        self.post("3. Report a pull request with an unknown key: rejected.", &unknown).await?;
+        self.post("a pull request that no transition has announced", &unknown).await?;
         if let Some(cursor) = cursor(self.first(), &CursorQuery::default()).await? {
-            self.print_response(
-                "4. Read the cursor: a web page checks whether its data is still current.",
-                200,
-                &cursor,
-            )?;
+            self.print_response(&format!("GET /projections/{ARTIFACT}/cursor"), 200, &cursor)?;
         }
         Ok(())
     }
@@ -195,27 +192,26 @@ impl<'a> Stage<'a> {
 
     /// The cursor at each node, once the transition is there.
     async fn show_each_node(&mut self, transition_id: &str) -> Result<(), Failure> {
-        let title = "5. Read the cursor at each node after replication: the same version everywhere.";
         let mut rows = Vec::with_capacity(self.sites.len());
         for site in &self.sites {
             rows.push(row(site, transition_id).await?);
         }
-        self.say_rows(title, &rows, Value::Null, "")
+        self.say_rows("the same version at each node", &rows, None)
     }
 
-    /// Tells of each node, and of all together what is in `facts` and `line`, if anything.
-    fn say_rows(&mut self, title: &str, rows: &[Row], facts: Value, line: &str) -> Result<(), Failure> {
+    /// Prints one line for each group of nodes that agree.
+    fn say_rows(&mut self, title: &str, rows: &[Row], equal: Option<&Equal>) -> Result<(), Failure> {
         let nodes: Vec<Value> = rows.iter().map(Row::value).collect();
         let mut value = json!({"shows": title, "nodes": nodes});
-        if !facts.is_null() {
-            value["equal"] = facts;
+        if let Some(equal) = equal {
+            value["equal"] = equal.value();
         }
-        let lines: String = rows.iter().map(|row| format!("  {}\n", row.text())).collect();
-        self.say(&value, || format!("{title}\n{lines}{line}"))
+        let lines: Vec<String> = rows.chunk_by(|one, next| one.token == next.token).map(Row::line).collect();
+        self.say(&value, || lines.join("\n"))
     }
 
     fn leave_open(&mut self) -> Result<(), Failure> {
-        let (url, other) = (self.first().url.clone(), &self.sites[self.sites.len() - 1].url);
+        let (url, other) = (self.first().url.clone(), &self.last().url);
         let curl = format!("curl -H 'Authorization: Bearer {SECRET}'");
         let mut tries = vec![
             format!("{curl} {other}/projections/{ARTIFACT}/cursor"),
@@ -225,31 +221,23 @@ impl<'a> Stage<'a> {
             tries.push(format!("{curl} {other}/cluster"));
         }
         let program = program(std::env::args().next(), std::env::current_exe().ok());
+        tries.push(format!("{program} --url {other} --token {SECRET} status"));
         if self.sites.len() >= LEDGER_NODES_MIN {
-            // The show has made some.
             tries.push(format!("{program} --url {url} --token {SECRET} directive diff login-flow"));
-            tries.push(format!("{program} --url {url} --token {SECRET} packages"));
         }
         if self.repository.is_some() {
             tries.push(format!("{program} --url {other} --token {SECRET} where {ARTIFACT}"));
-            tries.push(format!("{program} --url {url} --token {SECRET} environments"));
             tries.push(format!("{program} --url {url} --token {SECRET} validation status"));
-            tries.push(format!("{program} --url {other} --token {SECRET} validation log"));
         }
         tries.push(format!("{curl} -N {url}/projections/changes"));
-        let status = format!("{program} --url {other} --token {SECRET} status --watch");
         let urls: Vec<&str> = self.sites.iter().map(|site| site.url.as_str()).collect();
         let (docs, console) = (format!("{url}/docs"), format!("{url}/console"));
         let value = json!({"url": url, "urls": urls, "token": SECRET, "docs": docs, "console": console, "try": tries});
-        let nodes = match urls.len() {
-            1 => "The node runs",
-            _ => "The nodes run",
-        };
         let text = format!(
-            "{nodes} until Ctrl-C.\n\n  url    {}\n  token  {SECRET}\n  docs   {docs}\n\nTry:\n\n  {status}\n\n  {}\n\n\
-             See it all in a browser, without signing in: {console}\n",
-            urls.join("\n         "),
-            tries.join("\n\n  ")
+            "\nServing until Ctrl-C at {}\nThe API token is {SECRET}. Try:\n  {}\nThe API is described at {docs}\n\
+             See it all in a browser, without signing in: {console}",
+            urls.join(" "),
+            tries.join("\n  ")
         );
         self.say(&value, || text)
     }
@@ -276,8 +264,11 @@ impl Row {
         json!({"region": region, "url": url, "status": status, "committed_version": token})
     }
 
-    fn text(&self) -> String {
-        format!("{:<3} {:<17} {}", self.region, self.status, self.token)
+    /// One line for nodes that have the same version.
+    fn line(agreeing: &[Self]) -> String {
+        let regions: Vec<&str> = agreeing.iter().map(|row| row.region.as_str()).collect();
+        let Self { status, token, .. } = &agreeing[0];
+        format!("   {:<8}  {status:<17}  {token}", regions.join(" "))
     }
 }
 

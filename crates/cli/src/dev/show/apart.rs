@@ -2,7 +2,6 @@
 
 use plimsoll_client::PostOptions;
 use plimsoll_client::wire::http::v1::PostTransition;
-use serde_json::Value;
 
 use super::super::nodes::Site;
 use super::{ARTIFACT, Row, Stage, row, together};
@@ -14,23 +13,20 @@ impl Stage<'_> {
         let (region, cut) = (self.last().region.clone(), self.last().client.clone());
         cut.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
         together::parted(&self.sites).await?;
-        let title =
-            format!("6. Cut {region} off, and post a transition on each side: both sides accept it, and now differ.");
+        self.heading(&format!("2. Cut {region} off, and post on each side. Both sides accept the write."))?;
         let sides = [(format!("{show}-here"), "approved"), (format!("{show}-there"), "changes_requested")];
         post(self.first(), &sides[0]).await?;
         post(self.last(), &sides[1]).await?;
         let rows = self.rows(|is_last| &sides[usize::from(is_last)].0).await?;
-        self.say_rows(&title, &rows, Value::Null, "")?;
+        self.say_rows("two versions during a partition", &rows, None)?;
         cut.set_cut(false).await.map_err(Failure::request("reconnect a node"))?;
         let equal = together::equal(&self.sites).await?;
-        let title = format!("7. Reconnect it: {} ms later, all nodes are equal.", equal.after.as_millis());
+        let after = equal.after.as_millis();
+        self.heading(&format!(
+            "3. Reconnect it. {after} ms later the last writer has won, and the history has both writes."
+        ))?;
         let rows = self.rows(|_| &sides[0].0).await?;
-        self.say_rows(
-            &title,
-            &rows,
-            equal.value(),
-            &format!("  {}. The later transition gives the status, and the history has both.\n", equal.text()),
-        )
+        self.say_rows("one version after the partition", &rows, Some(&equal))
     }
 
     pub(super) fn last(&self) -> &Site {

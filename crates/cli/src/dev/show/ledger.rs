@@ -50,11 +50,8 @@ impl Stage<'_> {
         });
         self.say(&value, || {
             format!(
-                "8. Write a directive, and kill the leader. Directives are in the ledger, which needs a majority of the nodes:\n  \
-                 a pull request for {DIRECTIVE} was added in {first}; revision {revision} keeps the text of that moment: {:?};\n  \
-                 the leader, {leader_region}, was killed, and is now restarting;\n  \
-                 {after} ms later the text was changed in {other} to {:?}.\n",
-                GOALS[0], GOALS[1]
+                "6. Kill the leader of the ledger, {leader_region}. The other two nodes are a quorum, and elect a new one.\n   \
+                 {after} ms later {other} has changed the directive {DIRECTIVE}. Its revision {revision}, from {first}, is intact."
             )
         })?;
         self.control.start(leader, self.sites[leader].settings.clone()).await?;
@@ -62,7 +59,7 @@ impl Stage<'_> {
     }
 
     /// The place of the node that leads the ledger, once three vote.
-    async fn leader(&self) -> Result<usize, Failure> {
+    pub(super) async fn leader(&self) -> Result<usize, Failure> {
         let begun = Instant::now();
         loop {
             let mut nodes = Vec::with_capacity(self.sites.len());

@@ -40,9 +40,8 @@ impl Stage<'_> {
         });
         self.say(&value, || {
             format!(
-                "9. Push a folder as a package, and pull it in another region. Its {files} files have the digest\n  {digest}:\n  \
-                 it was pushed in {first_region}, which was then killed, and is now restarting;\n  \
-                 {after} ms later it was pulled in {other}, with each file checked.\n"
+                "7. Push a folder as a package in {first_region}, and kill that node.\n   \
+                 {after} ms later {other} has pulled its {files} files, and checked their digests."
             )
         })?;
         self.control.start(first, self.sites[first].settings.clone()).await?;

@@ -30,10 +30,6 @@ impl Equal {
         let after = u64::try_from(self.after.as_millis()).unwrap_or(u64::MAX);
         json!({"facts": self.facts, "digest": self.digest, "after_ms": after})
     }
-
-    pub(super) fn text(&self) -> String {
-        format!("{} facts, digest {}", self.facts, self.digest)
-    }
 }
 
 /// Waits until every node is connected to all others and ready.

@@ -15,7 +15,7 @@ use super::{PATIENCE, Stage};
 use crate::commands::validation::short;
 use crate::failure::Failure;
 
-const TITLE: &str = "10. Validate a branch after each merge.";
+const TITLE: &str = "4. Validate a branch after each merge.";
 
 /// The pause between two runs of the worker.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -24,27 +24,24 @@ impl Stage<'_> {
     pub(super) async fn show_validation(&mut self) -> Result<(), Failure> {
         let Some(repository) = &self.repository else {
             let value = json!({"shows": "validation", "skipped": "git is not installed"});
-            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed.\n"));
+            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed."));
         };
-        let mut lines = vec![format!("{TITLE} A worker checks out each new head, and runs its test:")];
+        let mut lines = vec![format!("{TITLE} A worker checks out each new head, and runs its test.")];
         for (title, code_digits) in [("Log in with a code from the mail", 6), ("Shorten the login code", 4)] {
             repository.merge(title, code_digits).await.context("cannot commit to the demo's repository")?;
             let request = validate_head(self.first(), repository).await.context("cannot validate a commit")?;
-            lines.push(format!("{} {:<9} {}", short(&request.commit), request.state, request.title));
+            lines.push(format!("{}  {:<9}  {}", short(&request.commit), request.state, request.title));
         }
-        let (mut last_green, mut regions) = (Vec::new(), Vec::new());
+        let mut last_green = Vec::new();
         for site in &self.sites {
             let queue = site.client.validation_queue(QUEUE, Consistency::Latest).await;
             let green = queue.map_err(Failure::request("read the queue"))?.last_green.context("no commit is green")?;
-            regions.push(format!("{} in {}", short(&green.commit), site.region));
             last_green.push(json!({"region": site.region, "commit": green.commit}));
         }
         let why = self.first().client.validation_why(QUEUE, None, Consistency::Latest).await;
         let why = why.map_err(Failure::request("explain the head"))?;
-        lines.push(format!("The last green commit is {}.", regions.join(", ")));
-        lines.push(format!("Why not the newest? {}\n", why.message));
         self.say(&json!({"shows": "validation", "queue": QUEUE, "last_green": last_green, "why": why}), || {
-            lines.join("\n  ")
+            lines.join("\n   ")
         })
     }
 }

@@ -13,12 +13,11 @@ use super::super::repository::{QUEUE, Repository};
 use super::validation::validate_head;
 use super::{ARTIFACT, PATIENCE, Stage, samples, together};
 use crate::commands::package::{PushArguments, push_folder};
-use crate::commands::validation::short;
 use crate::commands::whereabouts::text;
 use crate::failure::Failure;
 use crate::printer::{Format, Printer};
 
-const TITLE: &str = "11. Where is my change?";
+const TITLE: &str = "5. Where is my change?";
 
 /// The title of the directive, and of the commit.
 const CHANGE: &str = "Bring back the six-digit login code";
@@ -30,14 +29,14 @@ impl Stage<'_> {
     pub(super) async fn show_whereabouts(&mut self) -> Result<(), Failure> {
         let Some(repository) = self.repository.take() else {
             let value = json!({"shows": "where", "skipped": "git is not installed"});
-            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed.\n"));
+            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed."));
         };
         let number = repository.next_pull_request().await.context("cannot read the demo's repository")?;
         let name = format!("acme/web#{number}");
-        let [first, second, last] = [0, 1, self.sites.len() - 1].map(|place| self.sites[place].region.clone());
+        let last = self.last().region.clone();
         open(self.first(), self.last(), number).await.context("cannot open a pull request")?;
         self.say(&json!({"shows": "where", "opened": name}), || {
-            format!("{TITLE} A fix is asked for in {first}, and its pull request {name} is opened in {last}.")
+            format!("{TITLE} The fix {name} is merged and deployed while {last} is cut off again.")
         })?;
 
         self.last().client.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
@@ -49,20 +48,20 @@ impl Stage<'_> {
         }
         let commit =
             deliver(self.first(), &self.sites[1], &repository, number).await.context("cannot deliver the fix")?;
-        self.say(&json!({"shows": "where", "delivered": commit}), || {
-            format!(
-                "  Then {last} is cut off. The fix is merged as {}, validated and packaged in {second}, and deployed in {first}.\n",
-                short(&commit)
-            )
-        })?;
         let behind = self.ask_last_until(&name, Consistency::Local, |answer| answer.cut_off).await?;
-        self.print_whereabouts(&format!("In {last}, while it is cut off:"), &behind)?;
+        self.say(&json!({"shows": "where", "delivered": commit, "answer": behind}), || {
+            let message = behind.waiting_for.as_ref().map_or("nothing", |waiting_for| &waiting_for.message);
+            format!("   {last} warns that it may be out of date, and answers: waiting for {message}")
+        })?;
 
         self.last().client.set_cut(false).await.map_err(Failure::request("reconnect a node"))?;
         together::joined(&self.sites).await?;
         let current = self.ask_last_until(&name, Consistency::Latest, |answer| !answer.cut_off).await?;
         self.repository = Some(repository);
-        self.print_whereabouts(&format!("In {last}, after it was reconnected:"), &current)
+        self.say(&json!({"shows": "where", "answer": current}), || {
+            let answer = text(&current).replace('\n', "\n   ");
+            format!("   $ plimsoll where {name}    # in {last}, after it was reconnected\n   {answer}")
+        })
     }
 
     async fn ask_last_until(
@@ -87,12 +86,6 @@ impl Stage<'_> {
             }
             sleep(PAUSE).await;
         }
-    }
-
-    fn print_whereabouts(&mut self, place: &str, answer: &Whereabouts) -> Result<(), Failure> {
-        self.say(&json!({"shows": "where", "answer": answer}), || {
-            format!("  {place}\n  $ plimsoll where {}\n  {}\n", answer.of, text(answer).replace('\n', "\n  "))
-        })
     }
 }
 
