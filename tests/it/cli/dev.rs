@@ -102,16 +102,20 @@ fn it_shows_the_main_job_and_what_it_prints_can_be_done() {
     let dev = Dev::start_as(without_git, &[]);
     let printed = &dev.printed;
     assert!(printed.contains("skipped, because git is not installed"), "{printed}");
-    let answers: Vec<_> = printed.lines().filter_map(|line| line.strip_prefix("  ")?.parse::<u16>().ok()).collect();
+    let answers: Vec<_> =
+        printed.lines().filter_map(|line| line.strip_prefix("   ")?.split_once("  ")?.0.parse::<u16>().ok()).collect();
     assert_eq!(answers, [201, 200, 409, 200], "{printed}");
     assert!(printed.contains("848 transitions accepted") && printed.contains("unknown-pending-ref"), "{printed}");
-    for step in 1..=11 {
+    for step in 1..=7 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
     }
-    for side in ["eu  approved ", "us  approved ", "ap  changes_requested "] {
+    for side in ["eu us     approved ", "ap        changes_requested "] {
         assert!(printed.contains(side), "no {side}: {printed}");
     }
-    let token = printed.lines().find_map(|line| line.trim().strip_prefix("token ")).expect("it tells the token").trim();
+    let token = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("The API token is ")?.strip_suffix(". Try:"))
+        .expect("it tells the token");
     let curls: Vec<_> = printed.lines().filter(|line| line.trim().starts_with("curl ")).collect();
     assert_eq!(curls.len(), 4, "{printed}");
     for curl in curls {
@@ -126,7 +130,8 @@ fn a_program_reads_the_show_line_by_line() {
     let dev = Dev::start(&["--output", "json"]);
     let lines = dev.lines();
     assert_eq!(lines[0]["url"], lines.last().unwrap()["url"]);
-    assert_eq!(lines[0]["nodes"].as_array().unwrap().len(), 3);
+    let engines: Vec<&Value> = lines[0]["nodes"].as_array().unwrap().iter().map(|node| &node["engine"]).collect();
+    assert_eq!(engines, ["fjall", "fjall", "sled"]);
     assert_eq!(lines[1]["imported"], json!({"accepted": 848, "repeated": 0}));
     assert_eq!(answers(&lines), [201, 200, 409, 200]);
     assert_eq!(tokens(&lines), [1, 2, 1], "one state, then two while a node is cut off, then one");
@@ -149,6 +154,48 @@ fn a_program_reads_the_show_line_by_line() {
     let expected = [json!([true, "merge", null]), json!([false, "environment", "us-production"])];
     assert_eq!(whereabouts.map(seen).collect::<Vec<_>>(), expected);
     dev.ends_with("TERM");
+}
+
+/// The `console` blocks of the README that call a node, as commands with the output that it shows.
+fn readme_examples() -> Vec<(String, String)> {
+    let readme = std::fs::read_to_string(plimsoll_tests::root().join("README.md")).unwrap();
+    let blocks = readme.split("```console").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
+        let lines: Vec<&str> = example.lines().collect();
+        let last = lines.iter().position(|line| !line.ends_with('\\')).unwrap();
+        (lines[..=last].join("\n"), lines[last + 1..].join("\n"))
+    });
+    examples.filter(|(command, _)| !command.starts_with("cargo ")).collect()
+}
+
+/// The words of an output, without the times, ids and hashes that differ from run to run.
+fn stable_words(output: &str) -> Vec<&str> {
+    let words = output.split([' ', '\n', '"', ',']).filter(|word| !word.is_empty());
+    let is_hash = |word: &str| word.len() >= 7 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    words.filter(|word| !word.starts_with("20") && !word.starts_with("blake3:") && !is_hash(word)).collect()
+}
+
+#[test]
+fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
+    let dev = Dev::start(&[]);
+    let lines: Vec<&str> = dev.printed.lines().collect();
+    let (screen, closing_lines) = (24, 2);
+    assert!(lines.len() + closing_lines <= 2 * screen, "{}", dev.printed);
+    assert!(lines[..screen].iter().any(|line| line.contains("$ plimsoll where acme/web#3")), "{}", dev.printed);
+
+    let urls = lines.iter().find_map(|line| line.strip_prefix("Serving until Ctrl-C at ")).unwrap();
+    let urls: Vec<&str> = urls.split(' ').collect();
+    let examples = readme_examples();
+    assert!(examples.len() >= 3, "{examples:?}");
+    for (command, shown) in examples {
+        let ports = (7171..).zip(&urls);
+        let command =
+            ports.fold(command, |command, (port, url)| command.replace(&format!("http://127.0.0.1:{port}"), url));
+        let command = command.replace("target/demo/plimsoll", &format!("{} --url {}", text(binary()), urls[0]));
+        let output = plimsoll_tests::machine::command("sh", &["-c", &command]).unwrap();
+        assert_eq!(stable_words(&output), stable_words(&shown), "{command}\n{output}");
+    }
+    dev.ends_with("INT");
 }
 
 #[test]
