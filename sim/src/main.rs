@@ -18,8 +18,8 @@ const FAILED: u8 = 2;
 /// read the `.cargo/config.toml` that sets it.
 const NOT_REPLAYABLE: &str = "\
 this build cannot replay a seed, because it was compiled without `--cfg tokio_unstable`. Install it again, with the URL of \
-Plimsoll's repository:
-  RUSTFLAGS='--cfg tokio_unstable' cargo install --force --locked --profile sim --git URL plimsoll-sim";
+Plimsoll's repository and the commit of your nodes:
+  RUSTFLAGS='--cfg tokio_unstable' cargo install --force --locked --profile sim --git URL --rev COMMIT plimsoll-sim";
 
 #[derive(Parser)]
 #[command(name = "plimsoll-sim", version, about = "Runs clusters of plimsoll in simulated time, each run from a seed.")]
@@ -55,10 +55,17 @@ enum Command {
 }
 
 impl Command {
-    const fn simulates(&self) -> bool {
+    fn execute(&self, is_replayable: bool) -> anyhow::Result<ExitCode> {
         match self {
-            Self::Run(_) | Self::Scale(_) | Self::Child { .. } => true,
-            Self::Scenarios | Self::Show(_) | Self::Check(_) | Self::Plan(_) | Self::Model(_) => false,
+            Self::Run(_) | Self::Scale(_) | Self::Child { .. } if !is_replayable => Err(anyhow!(NOT_REPLAYABLE)),
+            Self::Run(arguments) => cli::run::run(arguments),
+            Self::Scenarios => cli::scenarios::list(),
+            Self::Show(arguments) => cli::scenarios::show(arguments),
+            Self::Check(arguments) => cli::scenarios::check(arguments),
+            Self::Plan(arguments) => cli::scenarios::plan(arguments),
+            Self::Model(arguments) => cli::model::model(arguments),
+            Self::Scale(arguments) => cli::scale::scale(arguments),
+            Self::Child { seek } => plimsoll_sim::child_processes::be_child(*seek).map(|()| ExitCode::SUCCESS),
         }
     }
 }
@@ -69,18 +76,7 @@ fn is_closed_pipe(error: &(dyn std::error::Error + 'static)) -> bool {
 
 fn main() -> ExitCode {
     let Line { command } = Line::parse();
-    let done = match &command {
-        command if command.simulates() && !cfg!(tokio_unstable) => Err(anyhow!(NOT_REPLAYABLE)),
-        Command::Run(arguments) => cli::run::run(arguments),
-        Command::Scenarios => cli::scenarios::list(),
-        Command::Show(arguments) => cli::scenarios::show(arguments),
-        Command::Check(arguments) => cli::scenarios::check(arguments),
-        Command::Plan(arguments) => cli::scenarios::plan(arguments),
-        Command::Model(arguments) => cli::model::model(arguments),
-        Command::Scale(arguments) => cli::scale::scale(arguments),
-        Command::Child { seek } => plimsoll_sim::child_processes::be_child(*seek).map(|()| ExitCode::SUCCESS),
-    };
-    done.unwrap_or_else(|error| {
+    command.execute(cfg!(tokio_unstable)).unwrap_or_else(|error| {
         // The reader has closed the pipe, as `head` does.
         if error.chain().any(is_closed_pipe) {
             return ExitCode::from(FAILED);
@@ -94,6 +90,16 @@ fn main() -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_build_that_cannot_replay_a_seed_simulates_nothing() {
+        let execute =
+            |arguments: &[&str]| Line::parse_from([&["plimsoll-sim"], arguments].concat()).command.execute(false);
+        for command in ["run", "scale"] {
+            assert_eq!(execute(&[command]).unwrap_err().to_string(), NOT_REPLAYABLE);
+        }
+        assert_eq!(execute(&["check", "region-loss"]).unwrap(), ExitCode::SUCCESS);
+    }
 
     #[test]
     fn the_refusal_and_the_manual_give_the_flag_that_the_workspace_sets() {

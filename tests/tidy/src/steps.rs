@@ -69,8 +69,8 @@ pub static STEPS: [Step; 17] = [
     Step::new(Lane::Computing, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
     Step::new(Lane::Computing, "lints", "clippy", lints),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),
-    Step::new(Lane::Computing, "shipped", "the program compiles without the features of tests", shipped),
-    Step::new(Lane::Computing, "fuzz-targets", "the fuzz targets compile", fuzz_targets).long(),
+    Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
+    Step::new(Lane::Computing, "fuzz-targets", "the fuzz targets compile", fuzz_targets),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
@@ -93,9 +93,11 @@ fn format(_: Depth) -> Result<(), Trouble> {
 }
 
 fn lints(_: Depth) -> Result<(), Trouble> {
-    // `--all-targets` leaves out the tests that `cargo test` does not run.
-    let targets = ["--all-targets", "--test", "*"];
-    run(cargo().args(["clippy", "--locked", "--quiet"]).args(targets).args(["--", "--deny", "warnings"]))
+    let lint = |targets: &[&str]| {
+        run(cargo().args(["clippy", "--locked", "--quiet"]).args(targets).args(["--", "--deny", "warnings"]))
+    };
+    // `--all-targets` leaves out the suites that `cargo test` does not run, and overrides `--test`.
+    lint(&["--all-targets"]).and(lint(&["--test", "e2e", "--test", "simulator"]))
 }
 
 fn documentation(_: Depth) -> Result<(), Trouble> {
@@ -105,10 +107,9 @@ fn documentation(_: Depth) -> Result<(), Trouble> {
 }
 
 /// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
-fn shipped(depth: Depth) -> Result<(), Trouble> {
+fn shipped(_: Depth) -> Result<(), Trouble> {
     let check = |package| run(cargo().args(["check", "--quiet", "--locked", "--package", package]));
-    check("plimsoll-cli")?;
-    if depth == Depth::Long { check("plimsoll-sim") } else { Ok(()) }
+    check("plimsoll-cli").and_then(|()| check("plimsoll-sim"))
 }
 
 /// The targets are run, over their corpora, among the tests; here they only have to build as a fuzzer builds them.

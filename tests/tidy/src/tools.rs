@@ -21,10 +21,12 @@ const ENCODERS: [&str; 5] = ["cbor2==6.3.0", "rfc8785==0.1.4", "blake3==1.0.12",
 const DEPLOYMENT_TESTS: [&str; 5] =
     ["pytest==9.2.0", "PyYAML==6.0.5", "kubernetes-validate==1.37.0", "jsonschema==4.26.0", "ruff==0.17.8"];
 
-/// The folder of everything that is built or installed.
+/// The folder of everything that is built or installed. Cargo has put this program there, wherever it is configured to be.
 #[must_use]
 pub fn target() -> PathBuf {
-    env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), |target| root().join(target))
+    let program = env::current_exe().unwrap_or_default();
+    let profile = program.ancestors().find(|folder| folder.ends_with("debug"));
+    profile.and_then(Path::parent).map_or_else(|| root().join("target"), Path::to_path_buf)
 }
 
 /// A file that the step `build` has made.

@@ -14,8 +14,11 @@ const SSHD: &str = "/usr/sbin/sshd";
 
 /// Adds a line to the list of skipped tests that `cargo verify` prints.
 fn not_run(line: &str) {
-    let report = std::env::var_os("PLIMSOLL_TESTS_NOT_RUN").unwrap_or("/dev/stderr".into());
-    OpenOptions::new().create(true).append(true).open(report).unwrap().write_all(line.as_bytes()).unwrap();
+    match std::env::var_os("PLIMSOLL_TESTS_NOT_RUN") {
+        Some(report) => OpenOptions::new().create(true).append(true).open(report).unwrap().write_all(line.as_bytes()),
+        None => std::io::stderr().write_all(line.as_bytes()),
+    }
+    .unwrap();
 }
 
 /// This server supports neither filters nor version 2 of the protocol.
