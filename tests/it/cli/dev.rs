@@ -172,16 +172,20 @@ fn readme_examples() -> Vec<(String, String)> {
 fn stable_words(output: &str) -> Vec<&str> {
     let words = output.split([' ', '\n', '"', ',']).filter(|word| !word.is_empty());
     let is_hash = |word: &str| word.len() >= 7 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-    words.filter(|word| !word.starts_with("20") && !word.starts_with("blake3:") && !is_hash(word)).collect()
+    let is_time = |word: &str| word.starts_with("20") && word.contains('T');
+    words.filter(|word| !is_time(word) && !word.starts_with("blake3:") && !is_hash(word)).collect()
 }
 
 #[test]
 fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
     let dev = Dev::start(&[]);
     let lines: Vec<&str> = dev.printed.lines().collect();
-    let (screen, closing_lines) = (24, 2);
-    assert!(lines.len() + closing_lines <= 2 * screen, "{}", dev.printed);
-    assert!(lines[..screen].iter().any(|line| line.contains("$ plimsoll where acme/web#3")), "{}", dev.printed);
+    // `printed` ends before the two lines about the API's description and the console.
+    let (rows, columns, closing_lines) = (24, 120, 2);
+    assert!(lines.len() + closing_lines <= 2 * rows, "{}", dev.printed);
+    assert!(lines[..rows].iter().any(|line| line.contains("$ plimsoll where acme/web#3")), "{}", dev.printed);
+    let mut tour = lines.iter().take_while(|line| !line.starts_with("Serving"));
+    assert!(tour.all(|line| line.chars().count() <= columns), "{}", dev.printed);
 
     let urls = lines.iter().find_map(|line| line.strip_prefix("Serving until Ctrl-C at ")).unwrap();
     let urls: Vec<&str> = urls.split(' ').collect();

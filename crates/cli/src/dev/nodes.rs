@@ -69,7 +69,7 @@ pub(super) async fn start(
         let seeds: Vec<&str> = running.iter().filter_map(RunningNode::peer_address).collect();
         let region = region(place);
         let folder = folder(data, place);
-        let engine = arguments.engine.or_else(|| engine_in(&folder)).unwrap_or_else(|| default_engine(place));
+        let engine = engine_in(&folder).or(arguments.engine).unwrap_or_else(|| default_engine(place));
         let mut flags = vec![
             ("data_dir", folder.display().to_string()),
             ("engine", engine.to_string()),
