@@ -27,6 +27,7 @@ mod partition;
 mod planted;
 mod power;
 mod process;
+mod proxy;
 mod shortages;
 mod tidy;
 mod uploads;

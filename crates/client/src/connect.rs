@@ -82,17 +82,13 @@ impl tower::Service<Uri> for Connector {
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         let https = self.https.clone().filter(|_| uri.scheme() == Some(&Scheme::HTTPS));
         let usual = if https.is_some() { HTTPS_PORT } else { HTTP_PORT };
-        let connecting = self.connect.connect(host, uri.port_u16().unwrap_or(usual));
+        let (connect, port) = (Arc::clone(&self.connect), uri.port_u16().unwrap_or(usual));
         let (timeout, host) = (self.timeout, host.to_owned());
         Box::pin(async move {
             let connecting = async {
-                let connection = connecting.await?;
-                match https {
-                    Some(https) => {
-                        https.over(&host, connection).await.map(|secured| Box::new(secured) as Box<dyn Connection>)
-                    }
-                    None => Ok(connection),
-                }
+                let Some(https) = https else { return connect.connect(&host, port).await };
+                let secured = https.connect((&host, port), |host, port| connect.connect(host, port)).await?;
+                Ok(Box::new(secured) as Box<dyn Connection>)
             };
             match tokio::time::timeout(timeout, connecting).await {
                 Ok(connection) => Ok(Pooled(TokioIo::new(connection?))),

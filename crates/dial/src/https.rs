@@ -1,4 +1,4 @@
-//! TLS to a server whose certificate the system's authorities have signed.
+//! TLS to a server whose certificate the system's authorities have signed, through a forward proxy if there is one.
 
 use std::fmt;
 use std::io;
@@ -10,9 +10,14 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use crate::proxy::Proxies;
+
 /// Trusts the system's root certificates, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name. Cheap to clone.
 #[derive(Clone)]
-pub struct Https(TlsConnector);
+pub struct Https {
+    tls: TlsConnector,
+    proxies: Arc<Proxies>,
+}
 
 impl fmt::Debug for Https {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -21,7 +26,7 @@ impl fmt::Debug for Https {
 }
 
 impl Https {
-    /// With the authorities of this machine.
+    /// With the authorities of this machine, and the proxy of `HTTPS_PROXY` and `NO_PROXY`.
     ///
     /// # Errors
     /// The reason, if there is no root certificate.
@@ -44,7 +49,29 @@ impl Https {
             .with_root_certificates(roots)
             .with_no_client_auth();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Self(TlsConnector::from(Arc::new(config)))
+        Self { tls: TlsConnector::from(Arc::new(config)), proxies: Arc::new(Proxies::of_the_environment()) }
+    }
+
+    /// Connects to a server, and speaks TLS. `dial` opens a connection to the server or its proxy, whose host has no brackets.
+    ///
+    /// # Errors
+    /// That of `dial`, of the proxy, or of [`Https::over`].
+    pub async fn connect<Stream, Dialing>(
+        &self,
+        (host, port): (&str, u16),
+        dial: impl FnOnce(&str, u16) -> Dialing,
+    ) -> io::Result<TlsStream<Stream>>
+    where
+        Stream: AsyncRead + AsyncWrite + Unpin,
+        Dialing: Future<Output = io::Result<Stream>>,
+    {
+        let host = host.trim_matches(['[', ']']);
+        let Some(proxy) = self.proxies.of(host)? else { return self.over(host, dial(host, port).await?).await };
+        let blame = |error| proxy.blame(&error);
+        let (proxy_host, proxy_port) = proxy.server().map_err(blame)?;
+        let mut stream = dial(proxy_host, proxy_port).await.map_err(blame)?;
+        proxy.tunnel(&mut stream, (host, port)).await.map_err(blame)?;
+        self.over(host, stream).await
     }
 
     /// Speaks TLS over a connection.
@@ -57,6 +84,6 @@ impl Https {
     {
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        self.0.connect(name, stream).await
+        self.tls.connect(name, stream).await
     }
 }

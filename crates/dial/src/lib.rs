@@ -4,6 +4,7 @@
 //! not tried in turn but race each other, as RFC 8305 says ("happy eyeballs"): each has a head start over the next one.
 
 pub mod https;
+mod proxy;
 
 use std::future::Future;
 use std::io;

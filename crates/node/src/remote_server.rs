@@ -49,9 +49,12 @@ pub(crate) async fn connect(
     https: Option<&Https>,
     (host, port): (&str, u16),
 ) -> io::Result<Box<dyn Stream>> {
-    let stream = connector.connect(&format!("{host}:{port}")).await?;
-    Ok(match https {
-        Some(https) => Box::new(https.over(host, stream).await?),
-        None => stream,
-    })
+    let dial = |host: &str, port| {
+        let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+        async move { connector.connect(&address).await }
+    };
+    match https {
+        Some(https) => Ok(Box::new(https.connect((host, port), dial).await?)),
+        None => dial(host.trim_matches(['[', ']']), port).await,
+    }
 }
