@@ -1,13 +1,13 @@
 //! The work tree in which a worker builds.
 //!
 //! It has the complete snapshots of head and base, and no history. So a build can compare the two without network or token. A build may
-//! change anything, so each update keeps only what is expensive to get again: objects, the index and unchanged files.
+//! change anything, so each update writes all files anew, as a fresh clone does. It keeps only objects, which their hashes name.
 //!
 //! Starting git is most of the time of a small update, so calls that do not depend on each other run together.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Path, PathBuf};
-use std::{fs, io};
+use std::{env, fs, io};
 
 use plimsoll_domain::ledger::validation::{CommitId, LINE_COMMITS_MAX};
 
@@ -19,10 +19,42 @@ use crate::remote::Remote;
 use crate::repository::ScmError;
 
 /// What an update keeps of `.git`. Settings, hooks and the state of an unfinished merge or rebase are removed.
-const KEPT: [&str; 7] = [MARKER, "objects", "shallow", "refs", "index", "modules", "lfs"];
+const KEPT: [&str; 5] = [MARKER, "objects", "shallow", "refs", LFS];
+
+/// The objects of Git LFS.
+const LFS: &str = "lfs";
+
+/// A folder that cannot be emptied gets this extension, and a number.
+const PUT_ASIDE: &str = "aside-";
 
 /// The folder below `refs` whose refs tell the server which files it need not send again.
 const OWN_REFS: &str = "plimsoll";
+
+/// Errors that are not the commit's, even if its base does not get them: a new submodule may be at a server that is down.
+const FAULTS_OF_THE_MACHINE: [&str; 12] = [
+    "no space left",
+    "quota exceeded",
+    "dubious ownership",
+    "permission denied",
+    "authentication",
+    "host key verification",
+    "could not resolve",
+    "unable to access",
+    "connection",
+    "timed out",
+    "dial tcp",
+    "git-lfs: not found",
+];
+
+/// Errors that a commit gets on any machine. They count also if there is no base to compare with.
+const FAULTS_OF_THE_COMMIT: [&str; 6] = [
+    "not our ref",
+    "did not contain",
+    "no url found for submodule",
+    "bad config line",
+    "invalid path",
+    "file name too long",
+];
 
 /// A folder that is checked out again for each build.
 #[derive(Debug)]
@@ -41,27 +73,64 @@ impl Checkout {
         Self { remote: Remote::new(location, token_file), git_dir: GitDir::new(folder.join(".git")), folder }
     }
 
+    /// Removes the files of the last build. If some belong to another user, as a container leaves them, their folder is put aside, and its
+    /// new path is returned.
+    ///
+    /// # Errors
+    /// The folder is neither empty nor an earlier checkout; such a folder stays untouched.
+    pub async fn clean(&self) -> Result<Option<PathBuf>, ScmError> {
+        self.clean_locked(&self.git_dir.lock().await).await
+    }
+
     /// Makes the folder a clean, detached work tree of `head` with its submodules, in which `git diff BASE HEAD` works. Both commits are
     /// on the ref `branch_ref`. The call may be cancelled by dropping it.
     ///
     /// # Errors
-    /// [`ScmError::CommitNotFound`] if the server no longer has a commit. [`ScmError::Failed`] if git fails, or if the folder is neither
-    /// empty nor an earlier checkout; such a folder stays untouched.
+    /// [`ScmError::CommitNotFound`] if the server no longer has a commit. [`ScmError::BrokenCommit`] if no machine could check
+    /// `head` out. [`ScmError::Failed`] if git fails otherwise, or as [`Checkout::clean`] does.
     pub async fn update(&self, branch_ref: &str, head: &CommitId, base: Option<&CommitId>) -> Result<(), ScmError> {
         self.remote.check_location()?;
         check_ref(branch_ref)?;
-        let (local, folder) = (self.git_dir.lock().await, self.folder.clone());
+        let local = self.git_dir.lock().await;
+        self.clean_locked(&local).await?;
+        let attempt = || Box::pin(self.try_update(&local, branch_ref, head, base));
+        match attempt().await {
+            Err(_) if local.discard_if_damaged().await? => {
+                self.clean_locked(&local).await?;
+                attempt().await
+            }
+            updated => updated,
+        }
+    }
+
+    /// Whether the head of the last update is why its file at `path` cannot be run: it has changed or removed that file, or the file is
+    /// one that no machine runs.
+    pub async fn has_broken(&self, path: &Path, head: &CommitId, base: Option<&CommitId>) -> bool {
+        let local = self.git_dir.lock().await;
+        let entry = async |commit: &CommitId| {
+            self.git(&local, "ls-tree").args([commit.as_str(), "--"]).args([path]).run().await
+        };
+        let Ok(of_head) = entry(head).await else { return false };
+        let has_changed = match base {
+            Some(base) => entry(base).await.is_ok_and(|of_base| of_base != of_head),
+            None => false,
+        };
+        let script = tokio::fs::read(self.folder.join(path)).await.unwrap_or_default();
+        let has_windows_line_ends = script.starts_with(b"#!")
+            && script.split(|byte| *byte == b'\n').next().is_some_and(|line| line.ends_with(b"\r"));
+        has_changed || of_head.starts_with("100644 ") || has_windows_line_ends
+    }
+
+    async fn clean_locked(&self, local: &LocalRepository) -> Result<Option<PathBuf>, ScmError> {
+        let folder = self.folder.clone();
         if !local.with_files(move |git_dir| claim(&folder, git_dir)).await? {
             let folder = self.folder.display();
             return Err(ScmError::failed(format!(
                 "{folder} is not empty, and is not a checkout of plimsoll: use an empty folder"
             )));
         }
-        let attempt = || Box::pin(self.try_update(&local, branch_ref, head, base));
-        match attempt().await {
-            Err(_) if local.discard_if_damaged().await? => attempt().await,
-            updated => updated,
-        }
+        let folder = self.folder.clone();
+        local.with_files(move |git_dir| empty(&folder, git_dir)).await
     }
 
     async fn try_update(
@@ -71,7 +140,6 @@ impl Checkout {
         head: &CommitId,
         base: Option<&CommitId>,
     ) -> Result<(), ScmError> {
-        local.with_files(reset_git_dir).await?;
         local.prepare(self.git(local, "init"), self.remote.location(), head).await?;
         let is_missing = async |commit: Option<&CommitId>| match commit {
             Some(commit) => has_snapshot(local, commit).await.map(|has_it| !has_it),
@@ -86,14 +154,31 @@ impl Checkout {
                 self.fetch(local, branch, commit, name).await?;
             }
         }
-        let mut refs = vec![format!("update HEAD {head}"), format!("update refs/{OWN_REFS}/head {head}")];
+        let mut refs = vec![format!("update refs/{OWN_REFS}/head {head}")];
         refs.extend(base.map(|base| format!("update refs/{OWN_REFS}/base {base}")));
         local.git("update-ref").args(["--no-deref", "--stdin"]).input(refs).run().await?;
         let Err(error) = self.check_out(local, head).await else { return Ok(()) };
-        tracing::debug!(folder = %self.folder.display(), %error, "the work tree is written from scratch");
-        let folder = self.folder.clone();
-        local.with_files(move |git_dir| remove_work_tree(&folder, git_dir)).await?;
-        self.check_out(local, head).await
+        let message = error.to_string();
+        let is_among = |causes: &[&str]| causes.iter().any(|cause| message.to_lowercase().contains(cause));
+        let is_broken = match base {
+            _ if is_among(&FAULTS_OF_THE_MACHINE) => false,
+            Some(base) => self.is_fault_of_head(local, head, base).await,
+            None => is_among(&FAULTS_OF_THE_COMMIT),
+        };
+        Err(if is_broken { ScmError::BrokenCommit { message } } else { error })
+    }
+
+    /// Whether the base can be checked out, and the head still cannot.
+    async fn is_fault_of_head(&self, local: &LocalRepository, head: &CommitId, base: &CommitId) -> bool {
+        let works = async |commit| {
+            let folder = self.folder.clone();
+            let emptied = local.with_files(move |git_dir| {
+                files::clear(&folder, &[".git"])?;
+                ["index", "modules", LFS].iter().try_for_each(|name| files::remove(&git_dir.join(name)))
+            });
+            emptied.await.is_ok() && self.check_out(local, commit).await.is_ok()
+        };
+        works(base).await && !works(head).await
     }
 
     /// Gets the snapshot of a commit, and points one of our refs to it.
@@ -120,40 +205,24 @@ impl Checkout {
         if has_snapshot(local, commit).await? { Ok(()) } else { Err(ScmError::CommitNotFound(commit.clone())) }
     }
 
-    async fn check_out(&self, local: &LocalRepository, head: &CommitId) -> Result<(), ScmError> {
-        // A reset does not rewrite unchanged files, so they would keep their old line ends and filters.
-        let attributes = ["--cached", "--name-only", head.as_str(), "--", ":(glob)**/.gitattributes"];
-        if !self.git(local, "diff-index").args(attributes).run().await?.is_empty() {
-            let folder = self.folder.clone();
-            local.with_files(move |git_dir| remove_work_tree(&folder, git_dir)).await?;
+    /// Writes the files of a commit into the empty folder.
+    async fn check_out(&self, local: &LocalRepository, commit: &CommitId) -> Result<(), ScmError> {
+        local.git("update-ref").args(["--no-deref", "HEAD", commit.as_str()]).run().await?;
+        // Unlike `git checkout`, a reset fails if it cannot write a file.
+        self.remote
+            .run_with_lfs(self.git(local, "reset").args(["--quiet", "--hard", "--no-recurse-submodules"]))
+            .await?;
+        if tokio::fs::metadata(self.folder.join(".gitmodules")).await.is_err() {
+            return Ok(());
         }
-        // Unlike `git checkout`, a reset fails if it cannot write a file. It gets the token for Git LFS.
-        self.remote.run(self.git(local, "reset").args(["--quiet", "--hard", "--no-recurse-submodules"])).await?;
-        if tokio::fs::metadata(self.folder.join(".gitmodules")).await.is_ok() {
-            self.check_out_submodules(local).await?;
-        }
-        let clean = self.git(local, "clean").args(["-ffdxq"]).run();
-        let (cleaned, index) =
-            tokio::join!(clean, self.git(local, "ls-files").args(["-v", "--recurse-submodules"]).run());
-        let index = cleaned.and(index)?;
-        if index.lines().any(|entry| !entry.starts_with("H ")) {
-            return Err(ScmError::failed("files of the checkout are marked as skip-worktree or assume-unchanged"));
-        }
-        Ok(())
-    }
-
-    async fn check_out_submodules(&self, local: &LocalRepository) -> Result<(), ScmError> {
-        let submodule = || self.git(local, "submodule").args(["--quiet"]);
-        let mut update = submodule().args(["update", "--init", "--force", "--recursive", "--depth=1"]);
+        let mut update =
+            self.git(local, "submodule").args(["--quiet", "update", "--init", "--force", "--recursive", "--depth=1"]);
         if self.remote.is_on_this_machine() {
-            update = update.setting("protocol.file.allow=always");
+            // Like the repository, a submodule beside it may belong to another user.
+            let trusting = local.with_files(write_trusting_config).await?;
+            update = update.setting("protocol.file.allow=always").global_config(&trusting);
         }
-        self.remote.run(update).await?;
-        submodule()
-            .args(["foreach", "--recursive", "git reset --hard --quiet && git clean -ffdxq"])
-            .run()
-            .await
-            .map(drop)
+        self.remote.run(update).await.map(drop)
     }
 
     fn git(&self, local: &LocalRepository, subcommand: &'static str) -> GitCommand {
@@ -165,6 +234,23 @@ impl Checkout {
 async fn has_snapshot(local: &LocalRepository, commit: &CommitId) -> Result<bool, ScmError> {
     let check = local.git("rev-list").args(["--quiet", "--objects", "--max-count=1", commit.as_str(), "--"]);
     Ok(check.output().await?.error.is_none())
+}
+
+/// Writes a file with the user's settings that trusts repositories of any owner. Git drops the settings of its command line when it
+/// turns to another repository on this machine.
+fn write_trusting_config(git_dir: &Path) -> io::Result<PathBuf> {
+    let home = env::home_dir();
+    let of_xdg = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(|| Some(home.as_ref()?.join(".config")));
+    let files = match env::var_os("GIT_CONFIG_GLOBAL") {
+        Some(file) => [Some(file.into()), None],
+        None => [of_xdg.map(|folder| folder.join("git/config")), home.map(|home| home.join(".gitconfig"))],
+    };
+    let quoted = |file: &PathBuf| file.display().to_string().replace('\\', "\\\\").replace('"', "\\\"");
+    let readable = files.iter().flatten().filter(|file| fs::File::open(file).is_ok());
+    let includes: Vec<String> = readable.map(|file| format!("[include]\npath = \"{}\"\n", quoted(file))).collect();
+    let path = git_dir.join("trusting-config");
+    fs::write(&path, includes.concat() + "[safe]\ndirectory = *\n")?;
+    Ok(path)
 }
 
 /// Takes the folder over if it is ours. A file beside it remembers that, because a build may delete or replace `.git`.
@@ -200,8 +286,20 @@ fn reset_git_dir(git_dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn remove_work_tree(folder: &Path, git_dir: &Path) -> io::Result<()> {
-    files::clear(folder, &[".git"])?;
-    files::remove(&git_dir.join("index"))?;
-    files::remove(&git_dir.join("modules"))
+/// Removes all but the objects from a folder that is ours. Returns where the folder was put if that has failed.
+fn empty(folder: &Path, git_dir: &Path) -> io::Result<Option<PathBuf>> {
+    let aside = |number: u32| folder.with_added_extension(format!("{PUT_ASIDE}{number}"));
+    let is_git_dir_reset = reset_git_dir(git_dir).is_ok();
+    if files::clear(folder, &[".git"]).is_ok() && is_git_dir_reset {
+        return Ok(None);
+    }
+    let aside = (1..u32::MAX).map(aside).find(|path| !path.exists()).ok_or(io::ErrorKind::AlreadyExists)?;
+    fs::rename(folder, &aside)?;
+    claim(folder, git_dir)?;
+    if is_git_dir_reset && aside.join(".git").is_dir() {
+        fs::rename(aside.join(".git"), git_dir)?;
+    }
+    // Only the files of the other user stay.
+    let _ = files::remove(&aside);
+    Ok(Some(aside))
 }

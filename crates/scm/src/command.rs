@@ -78,6 +78,7 @@ pub(crate) struct GitCommand {
     arguments: Vec<OsString>,
     input: String,
     silence_max: Duration,
+    field_bytes_max: usize,
     token: Option<Token>,
 }
 
@@ -100,6 +101,7 @@ impl GitCommand {
             arguments: Vec::new(),
             input: String::new(),
             silence_max: RUN_TIME_MAX,
+            field_bytes_max: usize::MAX,
             token: None,
         }
     }
@@ -112,6 +114,12 @@ impl GitCommand {
     /// Adds a `key=value` to the configuration.
     pub(crate) fn setting(mut self, setting: &str) -> Self {
         self.command.args(["-c", setting]);
+        self
+    }
+
+    /// Reads this file in place of the user's settings.
+    pub(crate) fn global_config(mut self, file: &Path) -> Self {
+        self.command.env("GIT_CONFIG_GLOBAL", file);
         self
     }
 
@@ -136,17 +144,38 @@ impl GitCommand {
         Self { silence_max, ..self }
     }
 
+    /// Keeps only the start of each field of the output. NUL bytes separate the fields.
+    pub(crate) fn field_bytes_max(self, field_bytes_max: usize) -> Self {
+        Self { field_bytes_max, ..self }
+    }
+
     /// Sends a token to `url` only. Git would send the header to the target of a redirect too, so it follows none.
     pub(crate) fn token(mut self, url: &str, token: Token) -> Self {
-        for (key, variable, value) in [
-            // An empty value drops the user's credential helpers, which would hide that the token is refused.
-            (format!("credential.{url}.helper"), "PLIMSOLL_GIT_HELPER", ""),
-            (format!("http.{url}.followRedirects"), "PLIMSOLL_GIT_REDIRECTS", "false"),
-            (format!("http.{url}.extraHeader"), "PLIMSOLL_GIT_HEADER", &token.header()),
-        ] {
-            self.command.arg(format!("--config-env={key}={variable}")).env(variable, value);
-        }
+        // An empty value drops the user's credential helpers, which would hide that the token is refused.
+        self.secret_setting(&format!("credential.{url}.helper"), "PLIMSOLL_GIT_NO_HELPER", "");
+        self.secret_setting(&format!("http.{url}.followRedirects"), "PLIMSOLL_GIT_REDIRECTS", "false");
+        self.secret_setting(&format!("http.{url}.extraHeader"), "PLIMSOLL_GIT_HEADER", &token.header());
         Self { token: Some(token), ..self }
+    }
+
+    /// Gives Git LFS a token when the server of `url` asks for one. It would add a header of ours to the `Authorization` that the
+    /// server gives it for each download, and servers refuse two.
+    pub(crate) fn token_for_lfs(mut self, url: &str, token: Token) -> Self {
+        let server = url.splitn(4, '/').take(3).collect::<Vec<_>>().join("/");
+        let key = format!("credential.{server}.helper");
+        self.secret_setting(&key, "PLIMSOLL_GIT_NO_HELPER", "");
+        self.secret_setting(
+            &key,
+            "PLIMSOLL_GIT_HELPER",
+            r#"!f() { [ "$1" != get ] || printf %s "$PLIMSOLL_GIT_CREDENTIAL"; }; f"#,
+        );
+        self.command.env("PLIMSOLL_GIT_CREDENTIAL", token.credential());
+        Self { token: Some(token), ..self }
+    }
+
+    /// Unlike arguments, variables are hidden from other users.
+    fn secret_setting(&mut self, key: &str, variable: &str, value: &str) {
+        self.command.arg(format!("--config-env={key}={variable}")).env(variable, value);
     }
 
     /// Returns the standard output if git succeeds.
@@ -158,7 +187,9 @@ impl GitCommand {
     /// Fails only if git cannot start or does not end.
     pub(crate) async fn output(mut self) -> Result<GitOutput, ScmError> {
         self.command.arg(self.subcommand).args(&self.arguments);
-        let output = Box::pin(process::run(&mut self.command, self.input.as_bytes(), self.silence_max)).await;
+        let output =
+            Box::pin(process::run(&mut self.command, self.input.as_bytes(), self.silence_max, self.field_bytes_max))
+                .await;
         let output = output.map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => ScmError::failed("git is not installed, or not in the PATH"),
             _ => self.error(&error.to_string()),
@@ -181,6 +212,14 @@ impl GitCommand {
         if stderr.contains("terminal prompts disabled") && self.subcommand != "submodule" {
             let cause = if self.token.is_some() { "the server refuses the token" } else { "the server needs a token" };
             return format!("authentication failed: {cause}");
+        }
+        if self.token.is_some()
+            && ["error: 301", "error: 302", "error: 308"].iter().any(|status| stderr.contains(status))
+        {
+            let status = stderr.trim_end().rsplit(' ').next().unwrap_or_default();
+            return format!(
+                "a token follows no redirect, so give the new URL, or end it in .git; the server has answered with error: {status}"
+            );
         }
         let lines: Vec<&str> = stderr
             .lines()

@@ -23,14 +23,16 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes all entries of a folder but those in `keep`, also from read-only folders such as Go's module cache.
+/// Removes all entries of a folder but those in `keep`, also from read-only folders such as Go's module cache. After an error it still
+/// removes the others.
 pub(crate) fn clear(folder: &Path, keep: &[&str]) -> io::Result<()> {
     let mode = fs::metadata(folder)?.permissions().mode();
     if mode & 0o700 != 0o700 {
         fs::set_permissions(folder, Permissions::from_mode(mode | 0o700))?;
     }
     let is_unwanted = |entry: &DirEntry| keep.iter().all(|name| entry.file_name() != *name);
-    entries(folder)?.into_iter().filter(is_unwanted).try_for_each(|entry| remove(&entry.path()))
+    let results: Vec<_> = entries(folder)?.into_iter().filter(is_unwanted).map(|entry| remove(&entry.path())).collect();
+    results.into_iter().collect()
 }
 
 /// Removes the locks and the partial packs of a killed git.

@@ -12,6 +12,9 @@ use crate::repository::ScmError;
 /// Id, parents, date, author and message. Git never prints a NUL inside a field.
 const FORMAT: &str = "--format=%x00%H%x00%P%x00%ct%x00%an%x00%B%x00";
 
+/// Far more than is kept of a title. Whole messages can add up to gigabytes.
+const FIELD_BYTES_MAX: usize = 2 << 10;
+
 /// The first-parent line from `head` on. It is empty if the mirror does not have `head`.
 pub(crate) async fn first_parents(
     mirror: &LocalRepository,
@@ -26,7 +29,7 @@ pub(crate) async fn first_parents(
 /// Describes consecutive commits of a first-parent line, newest first.
 pub(crate) async fn describe(mirror: &LocalRepository, line: &[CommitId]) -> Result<Vec<Commit>, ScmError> {
     let options = ["--ignore-missing", "--no-walk=unsorted", "--encoding=UTF-8", FORMAT, "--stdin"];
-    let listed = mirror.git("rev-list").args(options).input(line).run().await?;
+    let listed = mirror.git("rev-list").args(options).field_bytes_max(FIELD_BYTES_MAX).input(line).run().await?;
     let fields: Vec<&str> = listed.split('\0').collect();
     let mut found: HashMap<_, _> = fields.as_chunks().0.iter().map(|fields| (fields[1], fields)).collect();
     let (mut commits, mut has_merges, mut base) = (Vec::new(), false, None);

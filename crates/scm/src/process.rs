@@ -18,7 +18,10 @@ const PROCESSES_MAX: usize = 64;
 pub(crate) const RUN_TIME_MAX: Duration = Duration::from_secs(3_600);
 
 /// Enough for the graph of three million commits.
-const STDOUT_BYTES_MAX: u64 = 256 << 20;
+const STDOUT_BYTES_MAX: usize = 256 << 20;
+
+/// What a pipe holds.
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Only the end is kept: errors follow the progress reports.
 const STDERR_BYTES_MAX: usize = 16 << 10;
@@ -28,8 +31,14 @@ const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 static PROCESSES: Semaphore = Semaphore::const_new(PROCESSES_MAX);
 
-/// Runs a command to its end. It times out if it writes nothing to stderr for `silence_max`.
-pub(crate) async fn run(command: &mut Command, input: &[u8], silence_max: Duration) -> io::Result<Output> {
+/// Runs a command to its end. It times out if it writes nothing to stderr for `silence_max`. Of its output, at most `field_bytes_max` are
+/// kept between two NUL bytes.
+pub(crate) async fn run(
+    command: &mut Command,
+    input: &[u8],
+    silence_max: Duration,
+    field_bytes_max: usize,
+) -> io::Result<Output> {
     let _permit = PROCESSES.acquire().await;
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut group = ProcessGroup { leader: None };
@@ -42,19 +51,31 @@ pub(crate) async fn run(command: &mut Command, input: &[u8], silence_max: Durati
         Ok(())
     };
     let running = async {
-        let ((), stdout, stderr) = tokio::try_join!(writing, read_all(stdout), read_tail(stderr, silence_max))?;
+        let ((), stdout, stderr) =
+            tokio::try_join!(writing, read_fields(stdout, field_bytes_max), read_tail(stderr, silence_max))?;
         Ok(Output { status: child.wait().await?, stdout, stderr })
     };
     timeout(RUN_TIME_MAX, running).await.map_err(|_| timed_out(RUN_TIME_MAX))?
 }
 
-async fn read_all(stdout: ChildStdout) -> io::Result<Vec<u8>> {
-    let (mut bounded, mut bytes) = (stdout.take(STDOUT_BYTES_MAX), Vec::new());
-    bounded.read_to_end(&mut bytes).await?;
-    if bounded.limit() == 0 {
-        return Err(io::Error::other(format!("the output exceeds {} MiB", STDOUT_BYTES_MAX >> 20)));
+async fn read_fields(mut stdout: ChildStdout, field_bytes_max: usize) -> io::Result<Vec<u8>> {
+    let (mut kept, mut chunk, mut field_bytes) = (Vec::new(), Vec::with_capacity(CHUNK_BYTES), 0_usize);
+    while stdout.read_buf(&mut chunk).await? > 0 {
+        for part in chunk.split_inclusive(|byte| *byte == 0) {
+            let text = part.strip_suffix(&[0]).unwrap_or(part);
+            kept.extend_from_slice(&text[..text.len().min(field_bytes_max.saturating_sub(field_bytes))]);
+            field_bytes += text.len();
+            if text.len() < part.len() {
+                kept.push(0);
+                field_bytes = 0;
+            }
+        }
+        chunk.clear();
+        if kept.len() > STDOUT_BYTES_MAX {
+            return Err(io::Error::other(format!("the output exceeds {} MiB", STDOUT_BYTES_MAX >> 20)));
+        }
     }
-    Ok(bytes)
+    Ok(kept)
 }
 
 async fn read_tail(mut stderr: ChildStderr, silence_max: Duration) -> io::Result<Vec<u8>> {

@@ -29,6 +29,9 @@ const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(120);
 /// run them, so git's check of the owner stays in force there.
 const UPLOAD_PACK: &str = "git -c uploadpack.allowFilter=true -c 'safe.directory=*' upload-pack";
 
+/// The same for a push.
+const RECEIVE_PACK: &str = "umask 022; git receive-pack";
+
 /// A repository at a URL or path, and the credentials for it.
 #[derive(Debug)]
 pub(crate) struct Remote {
@@ -103,6 +106,12 @@ impl Remote {
         let push = (source.git("push").setting("push.negotiate=true").silence_max(TRANSFER_SILENCE_MAX))
             .args(["--porcelain", "--no-thin", "--no-follow-tags", "--no-signed", "--recurse-submodules=no"])
             .args([&lease, NAME, &format!("{to}:{name}")]);
+        // Under the node's own umask, other users could not read the ref, and so not clone.
+        let push = if self.is_on_this_machine() {
+            push.setting(&format!("remote.{NAME}.receivepack={RECEIVE_PACK}"))
+        } else {
+            push
+        };
         // A push only reads the mirror, and a slow hook must not hold up fetches.
         drop(source);
         let GitOutput { stdout, error } = self.output(push).await?;
@@ -122,6 +131,16 @@ impl Remote {
     pub(crate) async fn run(&self, command: GitCommand) -> Result<String, ScmError> {
         let output = self.output(command).await?;
         output.error.map_or(Ok(output.stdout), Err)
+    }
+
+    /// Runs a command that writes files, for which Git LFS may need the server.
+    pub(crate) async fn run_with_lfs(&self, command: GitCommand) -> Result<String, ScmError> {
+        match (self.check_location()?, &self.token_file) {
+            (Transport::Https, Some(file)) => {
+                command.token_for_lfs(&self.location, Token::read(file).await?).run().await
+            }
+            _ => self.run(command).await,
+        }
     }
 
     async fn output(&self, mut command: GitCommand) -> Result<GitOutput, ScmError> {

@@ -37,6 +37,12 @@ pub enum ScmError {
     /// The commit cannot be fetched, as after a force push. Read the branch again.
     #[error("the repository does not have the commit {0}")]
     CommitNotFound(CommitId),
+    /// The commit cannot be checked out on any machine. A retry would not help.
+    #[error("{message}")]
+    BrokenCommit {
+        /// The cause in one line, without credentials.
+        message: String,
+    },
     /// The ref does not have the expected value, and was not changed. Read it again.
     #[error("the ref was moved meanwhile")]
     RefMoved,

@@ -17,6 +17,7 @@ const FILE_BYTES_MAX: u64 = 16 << 10;
 
 /// Credentials for HTTP's basic authentication.
 pub(crate) struct Token {
+    user: String,
     secret: String,
     encoded: String,
 }
@@ -35,11 +36,20 @@ impl Token {
         let line = text.trim_start_matches('\u{feff}').trim();
         let (user, secret) = line.split_once(':').unwrap_or((DEFAULT_USER, line));
         let is_valid = !secret.is_empty() && !line.contains(char::is_control);
-        is_valid.then(|| Self { secret: secret.to_owned(), encoded: STANDARD.encode(format!("{user}:{secret}")) })
+        is_valid.then(|| Self {
+            user: user.to_owned(),
+            secret: secret.to_owned(),
+            encoded: STANDARD.encode(format!("{user}:{secret}")),
+        })
     }
 
     pub(crate) fn header(&self) -> String {
         format!("Authorization: Basic {}", self.encoded)
+    }
+
+    /// As a credential helper prints it.
+    pub(crate) fn credential(&self) -> String {
+        format!("username={}\npassword={}\n", self.user, self.secret)
     }
 
     /// Hides the token in a message, because a server may echo it.

@@ -52,7 +52,7 @@ pub(crate) fn build(_: Depth) -> Result<(), Trouble> {
 pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     install(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
     install(&[("ip", "iproute2"), ("iptables", "iptables")]);
-    install(&[("/usr/sbin/sshd", "openssh-server"), ("curl", "curl")]);
+    install(&[("/usr/sbin/sshd", "openssh-server"), ("git-lfs", "git-lfs"), ("curl", "curl")]);
     let mut tests = END_TO_END.command_with_own_mounts();
     tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
     tests.env("PLIMSOLL_TEST_CLOCK_LIBRARY", tools::built("libplimsoll_test_clock.so"));
@@ -63,8 +63,8 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     if depth == Depth::Long {
         tests.env("PLIMSOLL_TEST_ROUNDS", "20");
     }
-    // `cargo test` has left these out if their server was not installed yet.
-    let of_servers = run(GIT.command().arg("ssh::"));
+    // `cargo test` has left these out if their programs were not installed yet.
+    let of_servers = run(GIT.command().args(["ssh::", "git_lfs"]));
     run(&mut tests).and(of_servers)
 }
 

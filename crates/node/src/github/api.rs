@@ -21,7 +21,7 @@ const ANSWER_BYTES_MAX: usize = 32 << 20;
 /// The most characters of GitHub's own explanation that go into an error.
 const MESSAGE_CHARS_MAX: usize = 200;
 
-/// The version of the API that this was written for.
+/// The version of the API that this was written for. That of 2026-03-10 has no `merge_commit_sha`, so polling would miss merges.
 pub(super) const API_VERSION: &str = "2022-11-28";
 
 /// An HTTP client for one GitHub token.

@@ -82,3 +82,64 @@ async fn changed_attributes_apply_to_unchanged_files() {
     source.checkout().update(MAIN, &source.id(MAIN), None).await.unwrap();
     assert_eq!(fs::read_to_string(source.path("work/file")).unwrap(), "a\r\n");
 }
+
+#[tokio::test]
+async fn files_that_cannot_be_removed_are_put_aside() {
+    let source = Source::new();
+    let head = source.commit("a");
+    source.checkout().update(MAIN, &head, None).await.unwrap();
+    // Root can remove any file but an immutable one, and other users cannot make one.
+    if source.sh("mkdir ../work/out; touch ../work/out/stuck; chattr +i ../work/out/stuck || echo no") == "no" {
+        return;
+    }
+    let aside = source.checkout().clean().await;
+    source.sh("chattr -i ../work*/out/stuck");
+    assert!(aside.unwrap().unwrap().join("out/stuck").exists());
+    source.checkout().update(MAIN, &head, None).await.unwrap();
+    assert_eq!(source.sh("ls -A ../work"), ".git\nfile");
+}
+
+#[tokio::test]
+async fn a_filter_is_applied_to_files_that_were_checked_out_before_it() {
+    let Some(home) = crate::environment::isolate(&[]) else { return };
+    let source = Source::new();
+    let head = source.commit("pointer");
+    source.checkout().update(MAIN, &head, None).await.unwrap();
+    fs::write(home.join("attributes"), "file filter=large").unwrap();
+    let filter = "[core]\nattributesFile = ~/attributes\n[filter \"large\"]\nsmudge = sed s/pointer/content/\n";
+    fs::write(home.join(".gitconfig"), filter).unwrap();
+    source.checkout().update(MAIN, &head, None).await.unwrap();
+    assert_eq!(source.sh("cat ../work/file"), "content");
+}
+
+#[tokio::test]
+async fn a_submodule_that_cannot_exist_breaks_its_commit_and_one_whose_server_is_down_does_not() {
+    let source = Source::new();
+    let base = source.commit("library");
+    source.sh("git clone --bare . ../library.git; git clone $PWD ../clone; cd ../clone
+        git -c protocol.file.allow=always submodule add ../library.git; git commit -m add");
+    for (change, is_broken) in [
+        (format!("git update-index --cacheinfo 160000,{},library", "1".repeat(40)), true),
+        (
+            "git config -f .gitmodules submodule.library.url https://127.0.0.1:1/library.git; git add .".to_owned(),
+            false,
+        ),
+    ] {
+        source.sh(&format!("cd ../clone; {change}; git commit -m change; git push"));
+        for base in [Some(&base), None] {
+            let error = source.checkout().update(MAIN, &source.id(MAIN), base).await.unwrap_err();
+            assert_eq!(matches!(error, plimsoll_scm::ScmError::BrokenCommit { .. }), is_broken, "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_submodule_of_another_user_is_checked_out() {
+    let Some(_) = crate::environment::isolate(&[("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")]) else { return };
+    let source = Source::new();
+    source.commit("library");
+    source.sh("git clone --bare . ../library.git; git clone $PWD ../clone; cd ../clone
+        git -c protocol.file.allow=always submodule add ../library.git; git commit -m add; git push");
+    source.checkout().update(MAIN, &source.id(MAIN), None).await.unwrap();
+    assert_eq!(source.sh("cat ../work/library/file"), "library");
+}

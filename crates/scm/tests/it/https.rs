@@ -33,7 +33,7 @@ fn encoded_token() -> String {
 async fn serve(source: &Source, home: &Path) -> String {
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     fs::write(home.join("ca.pem"), identity.cert.pem()).unwrap();
-    fs::write(home.join(".gitconfig"), "[http]\nsslCAInfo = ~/ca.pem\n").unwrap();
+    fs::write(home.join(".gitconfig"), format!("[http]\nsslCAInfo = {}/ca.pem\n", home.display())).unwrap();
     fs::write(source.path("token"), format!("\u{feff}{TOKEN}\r\n")).unwrap();
     source.sh("git config uploadpack.allowFilter true");
     let (chain, key) = (vec![identity.cert.der().clone()], identity.signing_key.serialize_der().try_into().unwrap());
@@ -56,8 +56,18 @@ async fn serve(source: &Source, home: &Path) -> String {
 async fn answer(root: PathBuf, request: Request<Incoming>) -> http::Result<Response<Full<Bytes>>> {
     let ((request, body), response) = (request.into_parts(), Response::builder());
     let header = |name| request.headers.get(name).map_or("", |value| value.to_str().unwrap());
+    if let Some(object) = request.uri.path().strip_prefix("/objects/") {
+        // Like nginx, it refuses a second `Authorization`.
+        let is_allowed = request.headers.get_all("authorization").iter().eq(["Bearer download"]);
+        return response.status(if is_allowed { 200 } else { 400 }).body(fs::read(root.join(object)).unwrap().into());
+    }
     if header("authorization") != format!("Basic {}", encoded_token()) {
         return response.status(401).header("www-authenticate", "Basic").body(Full::default());
+    }
+    if request.uri.path().ends_with("/info/lfs/objects/batch") {
+        body.collect().await.unwrap();
+        let batch = fs::read(root.join("batch")).unwrap();
+        return response.header("content-type", "application/vnd.git-lfs+json").body(batch.into());
     }
     if let Some(target) = request.uri.to_string().strip_prefix("/moved") {
         return response.status(301).header("location", target).body(Full::default());
@@ -134,4 +144,31 @@ async fn a_ref_moves_although_the_branch_advances_between_fetch_and_push() {
     let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
     git.move_ref("refs/heads/green", None, &a, MAIN).await.unwrap();
     assert_eq!((source.id("green"), source.id(MAIN)), (a, b));
+}
+
+#[tokio::test]
+async fn git_lfs_gets_the_token_for_its_server_and_not_for_the_download() {
+    if !std::process::Command::new("git-lfs").arg("version").output().is_ok_and(|output| output.status.success()) {
+        return crate::ssh::not_run("a checkout with Git LFS: git-lfs is not installed\n");
+    }
+    let Some(home) = isolate(&[]) else { return };
+    let source = Source::new();
+    source.commit("a");
+    let server = serve(&source, &home).await;
+    let id = source.sh(&format!(
+        "HOME={} git lfs install --skip-repo > /dev/null; git clone -q $PWD ../clone; cd ../clone
+        echo large > ../large; git lfs pointer --file ../large > file; echo 'file filter=lfs' > .gitattributes
+        git add .; git commit -qm large; git push -q --no-verify; sed -n 's/oid sha256://p' file",
+        home.display()
+    ));
+    let download = format!(r#"{{"href": "{server}/objects/large", "header": {{"Authorization": "Bearer download"}}}}"#);
+    fs::write(
+        source.path("batch"),
+        format!(r#"{{"objects": [{{"oid": "{id}", "size": 6, "actions": {{"download": {download}}}}}]}}"#),
+    )
+    .unwrap();
+    let checkout =
+        plimsoll_scm::Checkout::new(&format!("{server}/source.git"), source.path("work"), Some(source.path("token")));
+    checkout.update(MAIN, &source.id(MAIN), None).await.unwrap();
+    assert_eq!(source.sh("cat ../work/file"), "large");
 }

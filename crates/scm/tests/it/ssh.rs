@@ -13,7 +13,7 @@ use crate::source::{MAIN, Source, assert_fails};
 const SSHD: &str = "/usr/sbin/sshd";
 
 /// Adds a line to the list of skipped tests that `cargo verify` prints.
-fn not_run(line: &str) {
+pub(crate) fn not_run(line: &str) {
     match std::env::var_os("PLIMSOLL_TESTS_NOT_RUN") {
         Some(report) => OpenOptions::new().create(true).append(true).open(report).unwrap().write_all(line.as_bytes()),
         None => std::io::stderr().write_all(line.as_bytes()),

@@ -98,7 +98,7 @@ impl Project {
         self.run(&["requests"]).json()["items"][0]["attempts"].take()
     }
 
-    fn git(&self, arguments: &[&str]) -> String {
+    pub(super) fn git(&self, arguments: &[&str]) -> String {
         let mut git = Command::new("git");
         git.args(arguments).current_dir(self.path("web")).env("GIT_CONFIG_GLOBAL", "/dev/null");
         let run = finish(git, "");

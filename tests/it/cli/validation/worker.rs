@@ -152,3 +152,49 @@ fn a_build_gets_no_secret_of_a_node_that_shares_the_worker_s_shell() {
     let log = project.text(&["log"]);
     assert!(log.contains("STOVEPIPE_QUEUE=") && !log.contains("hush"), "{log}");
 }
+
+#[test]
+fn a_process_that_leaves_the_group_of_its_build_ends_with_it() {
+    let project = Project::start("");
+    let daemon = "setsid sh -c 'echo $$ > $SHARED/pid; exec sleep 600' > /dev/null 2>&1 &";
+    project.push("Ends", &format!("{daemon} until [ -s $SHARED/pid ]; do sleep 0.01; done"));
+    assert_eq!(project.build()["outcome"], "succeeded");
+    until_ended(&take_pid(&project));
+
+    project.push("Hangs", &format!("{daemon} sleep 600"));
+    for signal in ["TERM", "KILL"] {
+        let (worker, pid) = (project.start_worker(), take_pid(&project));
+        worker.signal(signal);
+        until_ended(&pid);
+    }
+}
+
+#[test]
+fn a_commit_whose_script_cannot_be_run_or_is_gone_is_red() {
+    let project = Project::start("");
+    project.push("First", "true");
+    project.build();
+    for change in [&["update-index", "--chmod=-x", "ci/test.sh"][..], &["rm", "--force", "ci/test.sh"]] {
+        project.git(change);
+        project.git(&["-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m", "Break it"]);
+        project.run(&["ingest"]);
+        assert_eq!([project.build()["outcome"].take(), project.build()["request_state"].take()], ["failed", "failed"]);
+        assert!(project.text(&["log"]).contains("cannot run ./ci/test.sh"));
+    }
+}
+
+#[test]
+fn a_machine_that_has_lost_the_interpreter_of_a_sound_script_gives_no_verdict() {
+    let project = Project::start("");
+    let commit =
+        ["-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--all", "--allow-empty", "-m", "Next"];
+    project.commit("First", "true");
+    std::os::unix::fs::symlink("/bin/sh", project.path("shell")).unwrap();
+    fs::write(project.path("web/ci/test.sh"), format!("#!{}\n", text(&project.path("shell")))).unwrap();
+    for outcome in ["succeeded", "not_started"] {
+        project.git(&commit);
+        project.run(&["ingest"]);
+        assert_eq!(project.run(&["worker", QUEUE, "--once", "--", "./ci/test.sh"]).lines()[0]["outcome"], outcome);
+        let _ = fs::remove_file(project.path("shell"));
+    }
+}

@@ -6,6 +6,7 @@
 //! Builds are not sandboxed: they run with the permissions of the worker's user.
 
 mod attempt;
+mod descendants;
 mod heartbeat;
 mod outage;
 mod output;

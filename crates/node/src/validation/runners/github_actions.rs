@@ -19,13 +19,13 @@ use http::{HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
 use plimsoll_cluster::net::Connector;
 use plimsoll_dial::https::Https;
-use plimsoll_domain::ledger::validation::{CommitId, Run, SLOTS_MAX};
+use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use serde_json::json;
 
 use self::client::{Call, Client, parse, successful};
-use self::resources::{Dispatched, JobPage, RunPage, WorkflowRun};
+use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
 use crate::github::ApiAddress;
 use crate::github::api::error_message;
 use crate::remote_server::Dialer;
@@ -87,6 +87,15 @@ impl GithubActions {
 
     fn workflow_path(&self, rest: &str) -> String {
         self.path(&format!("workflows/{}{rest}", self.options.workflow))
+    }
+
+    async fn jobs(&self, run: &Run) -> Result<Vec<Job>, RunnerError> {
+        let (mut next, mut jobs) = (Some(self.path(&format!("runs/{}/jobs?per_page=100", run.id))), Vec::new());
+        for _ in 0..PAGES_MAX {
+            let Some(page) = self.client.next_page::<JobPage>(&mut next).await? else { break };
+            jobs.extend(page.jobs);
+        }
+        Ok(jobs)
     }
 
     fn polled(&self) -> MutexGuard<'_, BTreeMap<u64, (HeaderValue, RunStatus)>> {
@@ -161,7 +170,16 @@ impl Runner for GithubActions {
                 Ok(RunStatus::Missing)
             }
             _ => {
-                let status = parse::<WorkflowRun>(&answer)?.status();
+                let status = match parse::<WorkflowRun>(&answer)?.status() {
+                    RunStatus::Ended(AttemptOutcome::Failed, _)
+                        if resources::failed_without_a_step(&self.jobs(run).await?) =>
+                    {
+                        let cause =
+                            "the jobs failed before their first step, as with a spending limit or a failed payment";
+                        RunStatus::Ended(AttemptOutcome::NotStarted, Label::new(cause))
+                    }
+                    status => status,
+                };
                 if let Some(tag) = answer.headers.get(header::ETAG) {
                     self.remember(id, tag.clone(), status.clone());
                 }
@@ -178,12 +196,7 @@ impl Runner for GithubActions {
 
     /// The log of one job. That of the whole run is a ZIP archive, whose end is of no use.
     async fn log(&self, _: &Build, run: &Run) -> Result<String, RunnerError> {
-        let (mut next, mut jobs) = (Some(self.path(&format!("runs/{}/jobs?per_page=100", run.id))), Vec::new());
-        for _ in 0..PAGES_MAX {
-            let Some(page) = self.client.next_page::<JobPage>(&mut next).await? else { break };
-            jobs.extend(page.jobs);
-        }
-        let Some(job) = resources::decisive_job(&jobs) else { return Ok(String::new()) };
+        let Some(job) = resources::decisive_job(&self.jobs(run).await?) else { return Ok(String::new()) };
         let tail = self.client.download_tail(&self.path(&format!("jobs/{job}/logs")), OUTPUT_BYTES_MAX).await?;
         // The log begins with a byte order mark, and its tail may begin within a character.
         Ok(String::from_utf8_lossy(&tail).trim_start_matches(['\u{feff}', char::REPLACEMENT_CHARACTER]).to_owned())

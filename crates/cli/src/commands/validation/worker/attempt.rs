@@ -1,5 +1,6 @@
 //! One attempt at a worker: checkout, build and report, with heartbeats throughout.
 
+use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::ExitStatus;
@@ -10,7 +11,8 @@ use plimsoll_client::wire::http::v1::{Assignment, FinishAttempt, ValidationReque
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{AttemptOutcome, CommitId, Error};
 use plimsoll_node::config::{SETTINGS, Setting};
-use plimsoll_scm::{Checkout, REMOVED_VARIABLES};
+use plimsoll_scm::{Checkout, REMOVED_VARIABLES, ScmError};
+use rustix::io::Errno;
 use serde_json::json;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
@@ -19,9 +21,9 @@ use super::heartbeat::Heartbeat;
 use super::output::{CHUNK_BYTES_MAX, KEPT_BYTES_MAX, Output};
 use super::process_group::ProcessGroup;
 use super::{Worker, outage};
-use crate::commands::validation::arguments::WorkerArguments;
 use crate::commands::validation::short;
 use crate::failure::Failure;
+use crate::printer::Printer;
 
 /// A service manager signals the build and the worker one after the other, and a build that handles the signal may exit with any code.
 /// So an exit counts only if the worker is not told to stop within this time.
@@ -71,18 +73,28 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
 
     /// The error is `lease-lost`.
     async fn build(&mut self) -> Result<Ending, Error> {
+        let Worker { arguments, work_tree, shutdown, printer, .. } = &mut *self.worker;
+        let location = arguments.git.as_ref().unwrap_or(&self.assignment.git);
+        let checkout = Checkout::new(location, work_tree.path.clone(), arguments.git_token_file.clone());
         let checked_out = tokio::select! {
             biased;
             // No build starts after a reason to stop it.
             lost = self.heartbeat.until_lost() => return Err(lost),
-            () = self.worker.shutdown.requested() => return Ok(Ending::returned()),
-            result = check_out(self.worker.arguments, &self.worker.work_tree.path, self.assignment) => result,
+            () = shutdown.requested() => return Ok(Ending::returned()),
+            result = check_out(&checkout, self.assignment, printer) => result,
         };
-        let mut group = match checked_out.context("cannot check out the commit").and_then(|()| self.spawn()) {
-            Ok(group) => group,
+        let started = match checked_out {
+            Ok(()) => self.start(&checkout).await,
             Err(error) => {
-                self.output.push(&format!("plimsoll: {error:#}\n"));
-                return Ok(Ending { outcome: AttemptOutcome::NotStarted, detail: format!("{error:#}") });
+                let is_fault_of_commit = matches!(error.downcast_ref(), Some(ScmError::BrokenCommit { .. }));
+                Err(Ending::without_build(is_fault_of_commit, format!("cannot check out the commit: {error:#}")))
+            }
+        };
+        let mut group = match started {
+            Ok(group) => group,
+            Err(ending) => {
+                self.output.push(&format!("plimsoll: {}\n", ending.detail));
+                return Ok(ending);
             }
         };
         self.heartbeat.announce_start();
@@ -91,14 +103,31 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         ending
     }
 
-    fn spawn(&self) -> anyhow::Result<ProcessGroup> {
+    /// A commit is red if the command is one of its files, and it has broken or removed that file.
+    async fn start(&self, checkout: &Checkout) -> Result<ProcessGroup, Ending> {
+        let program = Path::new(&self.worker.arguments.command[0]);
+        let error = match self.spawn(program) {
+            Ok(group) => return Ok(group),
+            Err(error) => error,
+        };
+        let mut is_fault_of_commit = false;
+        let is_shortage =
+            [Errno::AGAIN, Errno::NOMEM, Errno::MFILE, Errno::NFILE].map(Some).contains(&Errno::from_io_error(&error));
+        if is_path(program) && program.is_relative() && !is_shortage {
+            let base = self.assignment.base.as_deref().and_then(|base| CommitId::parse(base).ok());
+            if let Ok(head) = CommitId::parse(&self.assignment.head) {
+                is_fault_of_commit = checkout.has_broken(program, &head, base.as_ref()).await;
+            }
+        }
+        Err(Ending::without_build(is_fault_of_commit, format!("cannot run {}: {error}", program.display())))
+    }
+
+    fn spawn(&self, program: &Path) -> io::Result<ProcessGroup> {
         let (folder, assignment) = (&self.worker.work_tree.path, self.assignment);
-        let (program, arguments) = self.worker.arguments.command.split_first().context("the command is empty")?;
         // Platforms differ in whether a relative path begins at the old working directory or at the new one.
-        let is_path = program.as_encoded_bytes().contains(&b'/');
-        let mut command = Command::new(if is_path { folder.join(program) } else { program.into() });
+        let mut command = Command::new(if is_path(program) { folder.join(program) } else { program.into() });
         command
-            .args(arguments)
+            .args(&self.worker.arguments.command[1..])
             .current_dir(folder)
             .env("PWD", folder)
             .env("STOVEPIPE_HEAD_URI", &assignment.head)
@@ -114,7 +143,6 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         }
         let (output, notices) = (self.output.clone(), self.worker.printer.notices());
         ProcessGroup::spawn(command, move |pipe| output.capture(pipe, |text| notices.echo(text)))
-            .with_context(|| format!("cannot run {}", program.display()))
     }
 
     /// Waits until the command exits, or has to be stopped.
@@ -170,17 +198,30 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     }
 }
 
-async fn check_out(arguments: &WorkerArguments, folder: &Path, assignment: &Assignment) -> anyhow::Result<()> {
+/// Whether a program is not looked for in the `PATH`.
+fn is_path(program: &Path) -> bool {
+    program.as_os_str().as_encoded_bytes().contains(&b'/')
+}
+
+async fn check_out(checkout: &Checkout, assignment: &Assignment, printer: &mut Printer) -> anyhow::Result<()> {
     let head = CommitId::parse(&assignment.head).context("head")?;
     let base = assignment.base.as_deref().map(CommitId::parse).transpose().context("base")?;
-    let location = arguments.git.as_ref().unwrap_or(&assignment.git);
-    let checkout = Checkout::new(location, folder.to_owned(), arguments.git_token_file.clone());
+    if let Some(aside) = checkout.clean().await? {
+        let aside = aside.display();
+        printer.remark(format!(
+            "plimsoll: a build has left files that this user cannot remove. They are now in {aside}: remove it as root"
+        ));
+    }
     Ok(checkout.update(&format!("refs/heads/{}", assignment.branch), &head, base.as_ref()).await?)
 }
 
 impl Ending {
     pub(super) fn returned() -> Self {
         Self { outcome: AttemptOutcome::Returned, detail: "the worker was stopped".to_owned() }
+    }
+
+    fn without_build(is_fault_of_commit: bool, detail: String) -> Self {
+        Self { outcome: if is_fault_of_commit { AttemptOutcome::Failed } else { AttemptOutcome::NotStarted }, detail }
     }
 
     fn of_exit(status: ExitStatus) -> Self {

@@ -1,7 +1,8 @@
 //! Runs a command in a process group of its own, so that it can be ended with all its children.
 //!
-//! A process that leaves the group, as daemons do, is not ended.
+//! Those that leave the group are ended too: by the worker as its descendants, and by the watchdog if the worker is killed.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, PipeReader};
 use std::process::{ExitStatus, Stdio};
 use std::thread;
@@ -9,22 +10,35 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
+
+use super::descendants::Descendants;
 
 /// The time between SIGTERM and SIGKILL. It leaves half of Docker's 10 seconds for the report.
 const TERMINATION_GRACE: Duration = Duration::from_secs(5);
 
-/// How long output is awaited after SIGKILL. A daemon may keep the pipe open for ever.
+/// How long output is awaited after SIGKILL. A process of another user may keep the pipe open for ever.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Kills its own process group when its standard input closes, which the kernel does however the worker ends.
-const WATCHDOG: &str = "trap '' HUP INT TERM; read -r line; kill -s KILL 0";
+/// How often the worker looks whether the processes have ended.
+const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The variable by which the watchdog knows the processes of its build.
+const BUILD_VARIABLE: &str = "PLIMSOLL_BUILD";
+
+/// Kills the processes that have the variable `$1`, and its own process group, when its standard input closes. The kernel closes it
+/// however the worker ends.
+const WATCHDOG: &str = r#"trap '' HUP INT TERM; read -r line
+for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
+kill -s KILL 0"#;
 
 /// A running command and its children. Dropping it kills them.
 pub(super) struct ProcessGroup {
     id: Pid,
     leader: Child,
+    descendants: Descendants,
     /// As a member, it also keeps the id of the group from being reused after the leader has exited.
     _watchdog: Option<Child>,
     /// Closes when the output has been read to its end.
@@ -40,32 +54,62 @@ impl ProcessGroup {
             read(reader);
             drop(done);
         })?;
-        let leader =
-            command.process_group(0).stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
-        let id =
-            leader.id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("a child has an id until it is awaited");
+        let (mut descendants, build) = (Descendants::from_now(), format!("{:016x}", RandomState::new().hash_one(0)));
+        command.env(BUILD_VARIABLE, &build).process_group(0);
+        let leader = command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
+        let id = id_of(&leader);
         // A build works without a watchdog, as in an image that has no shell.
-        Ok(Self { id, leader, _watchdog: spawn_watchdog(id).ok(), reading })
+        let watchdog = spawn_watchdog(id, &build).ok().inspect(|watchdog| descendants.ignore(id_of(watchdog)));
+        Ok(Self { id, leader, descendants, _watchdog: watchdog, reading })
     }
 
     /// Waits for the command itself. Its children may still run.
     pub(super) async fn wait(&mut self) -> io::Result<ExitStatus> {
-        self.leader.wait().await
+        let mut exits = signal(SignalKind::child())?;
+        loop {
+            self.descendants.reap(self.id);
+            tokio::select! {
+                biased;
+                // The exit of the command is a signal too.
+                status = self.leader.wait() => return status,
+                _ = exits.recv() => {}
+            }
+        }
     }
 
     /// Ends all processes that are left, and waits for their last output.
     pub(super) async fn terminate(mut self) {
-        for (signal, time_max) in [(Signal::TERM, TERMINATION_GRACE), (Signal::KILL, DRAIN_TIME_MAX)] {
-            // The group may be empty.
-            let _ = kill_process_group(self.id, signal);
-            let _ = timeout(time_max, async { tokio::join!(self.leader.wait(), self.reading.closed()) }).await;
-        }
+        let Self { id, leader, descendants, reading, .. } = &mut self;
+        // The group may be empty.
+        let _ = kill_process_group(*id, Signal::TERM);
+        descendants.signal_outside(*id, Signal::TERM);
+        let ended = async {
+            let _ = tokio::join!(leader.wait(), reading.closed());
+            while descendants.are_running() {
+                sleep(LOOK_INTERVAL).await;
+            }
+        };
+        let _ = timeout(TERMINATION_GRACE, ended).await;
+        let _ = kill_process_group(*id, Signal::KILL);
+        let killed = async {
+            // A process may start another one before the signal reaches it.
+            while descendants.signal_outside(*id, Signal::KILL) {
+                sleep(LOOK_INTERVAL).await;
+            }
+            tokio::join!(leader.wait(), reading.closed())
+        };
+        let _ = timeout(DRAIN_TIME_MAX, killed).await;
+        descendants.reap(*id);
     }
 }
 
-fn spawn_watchdog(group: Pid) -> io::Result<Child> {
+fn id_of(child: &Child) -> Pid {
+    child.id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("a child has an id until it is awaited")
+}
+
+fn spawn_watchdog(group: Pid, build: &str) -> io::Result<Child> {
     Command::new("/bin/sh")
-        .args(["-c", WATCHDOG])
+        .args(["-c", WATCHDOG, "watchdog", &format!("{BUILD_VARIABLE}={build}")])
         .env_clear()
         .process_group(group.as_raw_nonzero().get())
         .stdin(Stdio::piped())

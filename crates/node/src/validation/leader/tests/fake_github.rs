@@ -35,6 +35,8 @@ pub(super) struct Github {
     /// Whether it is an Enterprise Server that does not know `return_run_details`.
     pub(super) is_old: bool,
     pub(super) is_down: bool,
+    /// Whether a spending limit keeps jobs from starting.
+    pub(super) is_unpaid: bool,
     /// The rest of the primary rate limit. It is reset five minutes after the start.
     pub(super) remaining: u64,
     resets_at: u64,
@@ -93,6 +95,7 @@ impl Github {
             moved_to: None,
             is_old: false,
             is_down: false,
+            is_unpaid: false,
             remaining: 5_000,
             faults: BTreeMap::new(),
             calls: Vec::new(),
@@ -169,7 +172,8 @@ impl Github {
             ("GET", ["runs", _, "jobs"]) => {
                 let jobs = (0..).zip(&self.jobs).map(|(id, (conclusion, _))| {
                     let completed_at = UnixNanos::new(id * NANOS_PER_SECOND).to_text();
-                    json!({"id": id, "status": "completed", "conclusion": conclusion, "completed_at": completed_at})
+                    let steps = if self.is_unpaid { json!([]) } else { json!([{"name": "Set up job"}]) };
+                    json!({"id": id, "status": "completed", "conclusion": conclusion, "completed_at": completed_at, "steps": steps})
                 });
                 page(request, "jobs", &jobs.collect::<Vec<_>>())
             }

@@ -364,3 +364,14 @@ async fn a_failover_before_or_after_any_call_leaves_one_build_per_attempt() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn jobs_that_fail_before_their_first_step_give_no_verdict() {
+    let setup = Setup::new(&[RED]).await;
+    setup.github.state().jobs = vec![("failure", String::new())];
+    setup.github.state().is_unpaid = true;
+    let request = setup.validate(&[NotStarted; 4]).await;
+    assert!(first_detail(&request).contains("spending limit"), "{request:?}");
+    setup.github.state().is_unpaid = false;
+    setup.validate(&[Failed, Failed]).await;
+}

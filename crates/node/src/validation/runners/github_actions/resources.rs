@@ -3,6 +3,7 @@
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Mark, Run};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::remote_server::Url;
 use crate::validation::runner::RunStatus;
@@ -81,6 +82,13 @@ pub(super) struct Job {
     conclusion: Option<String>,
     /// RFC 3339.
     completed_at: Option<String>,
+    steps: Option<Vec<IgnoredAny>>,
+}
+
+/// Whether jobs have failed, and none of them has run a step. GitHub reports a refusal to start them as a failure.
+pub(super) fn failed_without_a_step(jobs: &[Job]) -> bool {
+    let mut failed = jobs.iter().filter(|job| job.conclusion.as_deref() == Some("failure")).peekable();
+    failed.peek().is_some() && failed.all(|job| job.steps.as_ref().is_some_and(Vec::is_empty))
 }
 
 /// The id of the job that explains the result best: the first to fail, or else one that still runs, or else the last to end.
