@@ -142,14 +142,21 @@ impl Environment {
         let path = directory.path().to_path_buf();
         let blobs = Blobs::open(&path.join("blobs"))
             .inspect_err(|error| tracing::error!(%error, "this node cannot store files of packages"));
-        let peers = network(config).await?;
+        let is_drill = crate::restore::is_drill(&config.data_dir);
+        if is_drill {
+            tracing::warn!(
+                "this is a drill: the node runs alone, and does not push, post webhooks, build or use a bucket"
+            );
+        }
+        let peers = if is_drill { None } else { network(config).await? };
+        let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
         Ok(Self {
             wall_clock: Arc::new(system_time),
             seed,
             engine,
             ledger: ledger.ok().map(LedgerStorage::over),
             blobs: blobs.ok(),
-            bucket: config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?,
+            bucket: bucket.filter(|_| !is_drill),
             free_bytes: Arc::new(move || directory::free_bytes(&path)),
             writing: Writing::Threads,
             listener,
@@ -158,7 +165,7 @@ impl Environment {
             date_header: DateHeader::OfTheSystem,
             log_lines_lost: Arc::new(|| 0),
             peers,
-            github: Some(Arc::new(Tcp)),
+            github: (!is_drill).then(|| Arc::new(Tcp) as _),
             directory: Some(directory),
         })
     }

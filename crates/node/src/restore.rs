@@ -36,6 +36,12 @@ use crate::environment::system_time;
 /// The folder of a restore that is not complete.
 const UNFINISHED: &str = "restoring";
 
+/// A file in that folder, which shows that a restore has made it.
+const OWN_FOLDER: &str = "made-by-plimsoll-restore";
+
+/// A file in a data directory that was restored for a drill.
+const DRILL: &str = "restored-for-a-drill";
+
 /// The folders beside that of the engine. They are moved first: the engine's makes the directory a store.
 const FOLDERS: [&str; 2] = ["blobs", "ledger"];
 
@@ -83,6 +89,18 @@ pub fn has_store(path: &Path) -> bool {
     Directory::kind_of(path).is_some()
 }
 
+/// Whether `file` is in one of the folders that a restore into `path` replaces.
+#[must_use]
+pub fn would_replace(path: &Path, file: &Path) -> bool {
+    let (Ok(path), Ok(file)) = (path.canonicalize(), file.canonicalize()) else { return false };
+    FOLDERS.iter().chain([&UNFINISHED]).any(|name| file.starts_with(path.join(name)))
+}
+
+/// Whether a directory was restored for a drill. A node on it has no effect outside.
+pub(crate) fn is_drill(path: &Path) -> bool {
+    path.join(DRILL).is_file()
+}
+
 /// Refuses a directory whose restore is not complete: a node would start there without data.
 pub(crate) fn refuse_unfinished(path: &Path) -> Result<(), DirectoryError> {
     if has_store(path) || !path.join(UNFINISHED).exists() {
@@ -101,6 +119,7 @@ pub struct Restore {
     blobs: Blobs,
     random: SplitMix64,
     directory: Directory,
+    is_drill: bool,
     /// Keeps a node or another restore out of `path`.
     _lock: File,
 }
@@ -118,14 +137,10 @@ impl Restore {
             error => error.into(),
         })?;
         let unfinished = path.join(UNFINISHED);
-        let was_interrupted = unfinished.try_exists()?;
-        if has_store(path) || (!was_interrupted && FOLDERS.iter().any(|name| path.join(name).exists())) {
+        if has_store(path) {
             return Err(RestoreError::NotEmpty(path.to_path_buf()));
         }
-        for leftover in FOLDERS.iter().chain([&UNFINISHED]).map(|name| path.join(name)).filter(|folder| folder.exists())
-        {
-            fs::remove_dir_all(leftover)?;
-        }
+        clear_leftovers(path)?;
         let random = SplitMix64::new(getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?);
         let (directory, engine) = Directory::open(&unfinished, engine, EngineOptions { cache_bytes: CACHE_BYTES })?;
         let identity = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
@@ -136,7 +151,22 @@ impl Restore {
         // The seat is replaced at the end, once it is known how far the events go.
         ledger.take_seat(LedgerId::new(random.draw()), SeatId::new(random.draw()))?;
         let (blobs, writing) = (Blobs::open(&unfinished.join("blobs"))?, thread::spawn(|| writer.run()));
-        Ok(Self { path: path.to_path_buf(), projections, writing, ledger, blobs, random, directory, _lock: lock })
+        Ok(Self {
+            path: path.to_path_buf(),
+            projections,
+            writing,
+            ledger,
+            blobs,
+            random,
+            directory,
+            is_drill: false,
+            _lock: lock,
+        })
+    }
+
+    /// Makes it a drill: a node on the directory runs alone, and does not push, post webhooks, build or use a bucket.
+    pub const fn make_drill(&mut self) {
+        self.is_drill = true;
     }
 
     /// Adds an object with facts.
@@ -177,17 +207,45 @@ impl Restore {
         plimsoll_cluster::found_cluster(&self.projections).await?;
         let node = self.projections.identity().node;
         self.ledger.begin_again(LedgerId::new(self.random.draw()), SeatId::new(self.random.draw()), node)?;
-        let Self { path, projections, writing, ledger, blobs, directory, .. } = self;
+        let Self { path, projections, writing, ledger, blobs, directory, is_drill, _lock, .. } = self;
         drop((projections, ledger, blobs));
         writing.join().map_err(|_| io::Error::other("the writer of the store has failed"))?;
         let engine = directory.kind().name();
         drop(directory);
+        if is_drill {
+            File::create(path.join(DRILL))?.sync_all()?;
+        }
         for name in FOLDERS.into_iter().chain([engine]) {
             fs::rename(path.join(UNFINISHED).join(name), path.join(name))?;
             File::open(&path)?.sync_all()?;
         }
         Ok(fs::remove_dir_all(path.join(UNFINISHED))?)
     }
+}
+
+/// Removes what an interrupted restore has left, and marks the folder of this one. Other files in those places are the user's.
+fn clear_leftovers(path: &Path) -> Result<(), RestoreError> {
+    let unfinished = path.join(UNFINISHED);
+    let was_interrupted = unfinished.join(OWN_FOLDER).try_exists()?;
+    if !was_interrupted && FOLDERS.iter().any(|name| path.join(name).exists()) {
+        return Err(RestoreError::NotEmpty(path.to_path_buf()));
+    }
+    fs::create_dir_all(&unfinished)?;
+    let mut leftovers = FOLDERS.map(|name| path.join(name)).to_vec();
+    for entry in fs::read_dir(&unfinished)? {
+        leftovers.push(entry?.path());
+        if !was_interrupted {
+            return Err(RestoreError::NotEmpty(unfinished));
+        }
+    }
+    // The mark stays, in case this is interrupted too.
+    leftovers.retain(|leftover| leftover.exists() && !leftover.ends_with(OWN_FOLDER));
+    leftovers.extend(Some(path.join(DRILL)).filter(|mark| mark.is_file()));
+    for leftover in leftovers {
+        if leftover.is_dir() { fs::remove_dir_all(leftover)? } else { fs::remove_file(leftover)? }
+    }
+    File::create(unfinished.join(OWN_FOLDER))?;
+    Ok(File::open(&unfinished)?.sync_all()?)
 }
 
 impl RestoredFile {

@@ -14,6 +14,7 @@
 //! | 8 | each node purges retired artifacts by itself, and none asks for a `promise` |
 //! | 9 | validation queues: their commands and events, and the renewal of leases |
 //! | 10 | the commands and events of environments, and of the commits that merge pull requests |
+//! | 11 | the event that begins an epoch |
 
 pub mod blobs;
 pub mod ledger;
@@ -28,7 +29,7 @@ use thiserror::Error;
 pub const OLDEST: u16 = 4;
 
 /// The newest.
-pub const NEWEST: u16 = 10;
+pub const NEWEST: u16 = 11;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -50,6 +51,9 @@ pub const HAS_VALIDATION: u16 = 9;
 
 /// From this version on nodes know environments, and the commits that merge pull requests.
 pub const HAS_ENVIRONMENTS: u16 = 10;
+
+/// From this version on nodes know epochs, and so numbers with gaps.
+pub const HAS_EPOCHS: u16 = 11;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -5,7 +5,9 @@ use plimsoll_domain::ledger::directives::{self, PullRequestUrl};
 use plimsoll_domain::ledger::environments::{Command, EnvironmentName, EnvironmentUrl, Target};
 use plimsoll_domain::ledger::packages::{self, Manifest, Subject, Texts};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{CommandBody, Decision, Digest, Expected, Refusal, Row, State, Version, decide};
+use plimsoll_domain::ledger::{
+    CommandBody, Decision, Digest, Expected, Refusal, Row, State, Version, begin_epoch, decide,
+};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Answer, Decided, Question, decode_answer, decode_question, encode_answer, encode_question, known_since,
@@ -33,6 +35,18 @@ fn story() -> Vec<(&'static str, CommandBody)> {
     };
     let delete = Command::Delete { name: preview, expected: Expected::OneOf(vec![Version::new(5)]) };
     vec![("merge", merge.into()), ("package", package.into()), ("commit", commit.into()), ("deleted", delete.into())]
+}
+
+#[test]
+fn golden_event_and_row_of_an_epoch() {
+    let mut state = State::default();
+    let Ok(Some(event)) = begin_epoch(&state, LedgerId::new(7), NOW) else { panic!("no epoch begins") };
+    expect_record("epoch-event", &event, &encode_event(&RecordedEvent::from(&event)), |bytes| {
+        decode_event(bytes).unwrap().event().unwrap()
+    });
+    state.fold(&event);
+    let row = state.rows().find(|row| matches!(row, Row::Epochs(_))).unwrap();
+    expect_record("epoch-row", row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
 }
 
 #[test]

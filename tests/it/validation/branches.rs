@@ -91,3 +91,43 @@ fn a_push_webhook_of_github_ingests_its_queue() {
     );
     assert_eq!(deliver("main", "sha256=258639afd49618424a90673a21fb5431bb9d9105e9dd7bd8543c4d8a6df13b26"), commit);
 }
+
+#[test]
+fn a_commit_of_somebody_else_on_the_promoted_ref_is_not_overwritten() {
+    let trunk = Trunk::start(1, &format!("{FAKE}\npromote = 'refs/heads/green'"));
+    let a = validated(&trunk, "A");
+    until("A is promoted", || promoted(&trunk) == a);
+    let hotfix = trunk.git(&["commit-tree", "-p", &a, "-m", "Hotfix", "HEAD^{tree}"]);
+    trunk.git(&["update-ref", "refs/heads/green", &hotfix]);
+    let b = validated(&trunk, "B");
+    until("the refusal names the commit", || trunk.get("").json()["promotion"]["error"].to_string().contains(&hotfix));
+    assert_eq!(promoted(&trunk), hotfix);
+
+    trunk.git(&["merge", "--no-ff", "--no-commit", &hotfix]);
+    let merge = validated(&trunk, "Merge the hotfix");
+    assert_ne!(merge, b);
+    until("the merge is promoted", || promoted(&trunk) == merge);
+}
+
+#[test]
+fn a_merge_by_git_pull_does_not_move_green_back() {
+    let trunk = Trunk::start(1, &format!("{FAKE}\npromote = 'refs/heads/green'"));
+    let (a, b) = (validated(&trunk, "A"), validated(&trunk, "B"));
+    until("B is promoted", || promoted(&trunk) == b);
+    // The puller's own commit is the first parent, so B is no longer on the first-parent line.
+    trunk.git(&["reset", "--hard", &a]);
+    trunk.commit("Mine");
+    trunk.git(&["merge", "--no-ff", "--no-commit", &b]);
+    let why = trunk.wait_for(&push(&trunk, "Merge branch 'main' buildrunner-fake=build-fail"), "failed");
+    assert_eq!((&why["request"]["base"], &trunk.get("").json()["last_green"]["commit"]), (&json!(b), &json!(b)));
+    assert_eq!(promoted(&trunk), b);
+}
+
+#[test]
+fn a_message_of_megabytes_is_cut_and_the_commits_around_it_are_whole() {
+    let trunk = Trunk::start(1, FAKE);
+    trunk.commit("A");
+    trunk.git_with(&["commit", "--allow-empty", "--file", "-"], &format!("B\n\n{}", "ä\n".repeat(1 << 20)));
+    validated(&trunk, "C");
+    assert_eq!(column(&trunk.get("/commits").json()["items"], "title"), json!(["C", "B", "A"]));
+}

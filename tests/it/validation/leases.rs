@@ -91,3 +91,29 @@ fn a_clock_that_jumps_ends_neither_a_lease_nor_a_build() {
         }
     }
 }
+
+#[test]
+fn new_output_without_an_offset_is_refused_and_does_not_replace_the_log() {
+    let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 600");
+    push(&trunk, "A");
+    take(&trunk, 1);
+    let renew =
+        |output: &str| trunk.post("/requests/1/attempts/1/renew", &json!({"lease": lease(1), "output": output}));
+    assert_eq!([renew("one\n").status, renew("one\ntwo\n").status], [204, 204]);
+    assert_eq!(renew("three\n").json()["field"], "output_offset");
+    assert_eq!(trunk.get("/requests/1/attempts/1/log").text, "one\ntwo\n");
+}
+
+#[test]
+fn a_worker_whose_build_has_failed_leaves_the_retry_to_another() {
+    let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 600");
+    push(&trunk, "A");
+    let take_as = |worker: &str, secret| trunk.post("/take", &json!({"lease": lease(secret), "worker": worker}));
+    assert_eq!(take_as("broken/1", 1).json()["attempt"], 1);
+    trunk.post("/requests/1/attempts/1/finish", &json!({"lease": lease(1), "outcome": "failed"}));
+    let (started, body) = (std::time::Instant::now(), json!({"lease": lease(2), "worker": "broken/2"}).to_string());
+    let headers = [("content-type", "application/json"), ("prefer", "wait=60")];
+    let alone = trunk.node().send("POST", &format!("{QUEUE}/take"), &headers, body.as_bytes());
+    assert_eq!(alone.json()["attempt"], 2, "without another worker, the same machine takes it");
+    assert!(started.elapsed().as_secs() >= 2, "the others had a head start");
+}

@@ -118,12 +118,16 @@ pub(super) async fn run(shared: Arc<Shared>) {
 /// Creates a seat in the ledger of the other members, if they have one.
 async fn join(shared: &Shared) -> Result<(), StartError> {
     let mut members: BTreeMap<LedgerId, usize> = BTreeMap::new();
-    for seat in peer_status::poll_all(shared).await.iter().filter_map(|peer| peer.seat) {
+    let mut statuses = peer_status::poll_all(shared).await;
+    for seat in statuses.iter().filter_map(|peer| peer.seat) {
         *members.entry(seat.ledger).or_default() += 1;
     }
     // In a split brain, all new nodes choose the same ledger.
     if let Some((ledger, _)) = members.into_iter().max_by_key(|(ledger, count)| (*count, Reverse(*ledger))) {
         create_seat(shared, ledger, Role::Learner).await?;
+        // Before it can lead: only a leader that knows of an earlier ledger begins an epoch.
+        statuses.retain(|peer| peer.is_in(ledger));
+        split_brain::adopt_recovery_history(shared, statuses).await;
         tracing::info!(%ledger, "this node joins the ledger of its cluster");
     }
     Ok(())

@@ -8,12 +8,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use plimsoll_domain::id::{NodeId, Region, TenantId};
+use plimsoll_domain::id::{LedgerId, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::{
-    Applied, Command, CommandId, Decision, Digest, Draft, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, decide,
+    Applied, Command, CommandId, Decision, Digest, Draft, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX,
+    begin_epoch, decide,
 };
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{LedgerError, TenantState};
+use plimsoll_wire::peer::HAS_EPOCHS;
 use plimsoll_wire::peer::ledger::Decided;
 use plimsoll_wire::record::BODY_BYTES_MAX;
 use plimsoll_wire::record::ledger::{Entry, RecordedEvent, TextPart, encode_entry};
@@ -37,8 +40,9 @@ struct Batch {
     /// The applied index of the state that they were decided against.
     index: u64,
     events: Vec<(TenantId, RecordedEvent)>,
-    /// For each event, its request and the sequence number to reply with.
-    writes: Vec<(Request, Sequence)>,
+    /// For each event, its request and the sequence number to reply with. An event that begins an epoch has none: its request is
+    /// decided again.
+    writes: Vec<(Request, Option<Sequence>)>,
     read_only: Vec<ReadOnly>,
     /// A command whose long text has to be replicated before its event.
     long_text: Option<(Request, Arc<str>)>,
@@ -109,6 +113,7 @@ impl Decider<'_> {
             tenants.map(|tenant| (tenant.clone(), self.shared.ledger().tenant(tenant))).collect();
         let mut drafts: BTreeMap<_, _> = states.iter().map(|(tenant, state)| (tenant, Draft::over(state))).collect();
         let (now, regions) = ((self.shared.ledger_clock)(), self.regions());
+        let continued = self.continued_ledger();
         let (mut bytes, mut overflow) = (0, None);
         let mut requests = requests.into_iter();
         for mut request in requests.by_ref() {
@@ -117,7 +122,7 @@ impl Decider<'_> {
             }
             let tenant = &request.command.tenant;
             let draft = drafts.get_mut(tenant).expect("there is a draft for each tenant of the batch");
-            let decided = decide(draft, &request.command, now);
+            let decided = decide_in_epoch(draft, &request.command, continued, now);
             match decided.and_then(|decision| Ok((decision, self.missing_text(&request.command)?))) {
                 Err(error) => fail_unreadable(request, &error),
                 Ok((Decision::Done { by }, _)) => batch.read_only.push(ReadOnly { request, result: Ok(by) }),
@@ -143,7 +148,8 @@ impl Decider<'_> {
                         Err(error) => fail_unreadable(request, &error),
                         Ok(_) => {
                             batch.events.push((tenant.clone(), recorded));
-                            batch.writes.push((request, event.answered_by()));
+                            let is_epoch = matches!(event.body, EventBody::EpochBegun { .. });
+                            batch.writes.push((request, (!is_epoch).then(|| event.answered_by())));
                         }
                     }
                 }
@@ -151,6 +157,13 @@ impl Decider<'_> {
         }
         self.requeue(overflow.into_iter().chain(requests));
         batch
+    }
+
+    /// The id of the ledger, if it was restored or recovered from an earlier one, and all members know epochs.
+    fn continued_ledger(&self) -> Option<LedgerId> {
+        let has_predecessor = self.shared.ledger().former().is_ok_and(|former| !former.is_empty());
+        let ledger = self.shared.seat.get()?.id.ledger;
+        (has_predecessor && self.shared.peers.common_version() >= HAS_EPOCHS).then_some(ledger)
     }
 
     /// The regions to record in events, by node. A single node records none.
@@ -209,9 +222,11 @@ impl Decider<'_> {
         };
         let mut stale = Vec::new();
         for ((request, by), applied) in writes.into_iter().zip(outcomes) {
-            match applied {
-                Applied::Folded | Applied::Known => request.answer(Decided::Done { by, index: entry_index }),
-                Applied::Void => stale.push(request),
+            match (applied, by) {
+                (Applied::Folded | Applied::Known, Some(by)) => {
+                    request.answer(Decided::Done { by, index: entry_index });
+                }
+                (Applied::Void, _) | (_, None) => stale.push(request),
             }
         }
         // A commit directly after the state proves that the state was current, as a read index would.
@@ -247,6 +262,18 @@ impl Decider<'_> {
     fn requeue(&mut self, requests: impl DoubleEndedIterator<Item = Request>) {
         requests.rev().for_each(|request| self.backlog.push_front(request));
     }
+}
+
+/// Decides a command. If it would be its tenant's first event in a `continued` ledger, an epoch begins instead.
+fn decide_in_epoch(
+    draft: &Draft<'_, TenantState>,
+    command: &Command,
+    continued: Option<LedgerId>,
+    now: UnixNanos,
+) -> Result<Decision, LedgerError> {
+    let decision = decide(draft, command, now)?;
+    let Some(ledger) = continued.filter(|_| matches!(decision, Decision::Event(_))) else { return Ok(decision) };
+    Ok(begin_epoch(draft, ledger, now)?.map_or(decision, Decision::Event))
 }
 
 fn requests_of(commands: Vec<ReadOnly>) -> impl DoubleEndedIterator<Item = Request> {

@@ -29,9 +29,7 @@ pub(super) async fn detect_divergence(shared: &Shared) {
     let compare = |(index, digest)| Some((index, digest, shared.progress.borrow().digest_at(index)? == digest));
     let compared: Vec<_> = statuses.iter().filter_map(|peer| compare(peer.state?)).collect();
     // This is the only regular poll of a follower, so it serves for the history too.
-    if let Some(former) = statuses.into_iter().map(|peer| peer.former).max_by_key(Vec::len) {
-        adopt_recovery_history(shared, former).await;
-    }
+    adopt_recovery_history(shared, statuses).await;
     let Some(has_diverged) = has_diverged(&compared) else { return };
     let had_diverged = shared.divergence.swap_diverged(has_diverged);
     if has_diverged && !had_diverged {
@@ -42,7 +40,9 @@ pub(super) async fn detect_divergence(shared: &Shared) {
 }
 
 /// Stores the recoveries from before this node joined. A returning member of a former ledger needs them to find its successor.
-async fn adopt_recovery_history(shared: &Shared, former: Vec<FormerLedger>) {
+pub(super) async fn adopt_recovery_history(shared: &Shared, statuses: Vec<PeerStatus>) {
+    let former: Vec<FormerLedger> =
+        statuses.into_iter().map(|peer| peer.former).max_by_key(Vec::len).unwrap_or_default();
     if shared.ledger().former().is_ok_and(|own| own.len() < former.len())
         && let Err(error) = shared.disk.write(move |writer| writer.note_former(&former)).await
     {

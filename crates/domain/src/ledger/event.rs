@@ -4,6 +4,7 @@ use super::command::{Actor, CommandId};
 use super::numbers::Sequence;
 use super::text::Text;
 use super::{directives, environments, packages, validation};
+use crate::id::LedgerId;
 use crate::timestamp::UnixNanos;
 
 /// Where an event comes from.
@@ -38,6 +39,13 @@ pub enum EventBody {
         /// The event that had produced that state.
         by: Sequence,
     },
+    /// The ledger was restored or recovered: see [`Epochs`](super::Epochs).
+    EpochBegun {
+        /// The ledger that continues the earlier one.
+        ledger: LedgerId,
+        /// Versions, revisions and requests continue above this.
+        floor: u64,
+    },
     /// Concerns a directive or a pull request.
     Directives(directives::Event),
     /// Concerns a package.
@@ -58,6 +66,7 @@ impl Event {
             | EventBody::Packages(_)
             | EventBody::Validation(_)
             | EventBody::Environments(_)
+            | EventBody::EpochBegun { .. }
             | EventBody::FoundDone { .. } => None,
         }
     }
@@ -70,7 +79,8 @@ impl Event {
             EventBody::Directives(_)
             | EventBody::Packages(_)
             | EventBody::Validation(_)
-            | EventBody::Environments(_) => self.sequence,
+            | EventBody::Environments(_)
+            | EventBody::EpochBegun { .. } => self.sequence,
         }
     }
 }

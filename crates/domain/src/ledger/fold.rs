@@ -4,15 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use super::command::CommandId;
+use super::epochs;
 use super::event::{Event, EventBody, Origin};
-use super::numbers::Sequence;
+use super::numbers::{Epoch, Sequence};
 use super::rows::{self, Answer, Change, Key, Row, Rows, StreamHead};
 use super::{directives, environments, packages, validation};
 use crate::digester::Digester;
 
 /// Counts up when there is another type of event, or when events lead to another state than before. Nodes of one version compare their
 /// states.
-pub const FOLD_VERSION: u64 = 4;
+pub const FOLD_VERSION: u64 = 5;
 
 /// How long the answer to a command is kept for retries, at least: seven days after its event.
 pub const REMEMBERED_FOR_NANOS: u64 = 7 * 24 * 3_600 * 1_000_000_000;
@@ -29,11 +30,15 @@ pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<Chan
     assert_eq!(event.sequence, before.last.next(), "events are folded in their order");
     let mut changes = match &event.body {
         EventBody::FoundDone { .. } => Vec::new(),
+        &EventBody::EpochBegun { ledger, floor } => {
+            epochs::fold(state, Epoch { ledger, first: event.sequence, floor })?
+        }
         EventBody::Directives(body) => directives::fold(state, event, body)?,
         EventBody::Packages(body) => packages::fold(state, event, body)?,
         EventBody::Validation(body) => validation::fold(state, body)?,
         EventBody::Environments(body) => environments::fold(state, event, body)?,
     };
+    epochs::lift_package_versions(state, &mut changes)?;
     let answer = Answer { command_digest: event.origin.command_digest, by: event.answered_by() };
     changes.push(Change::Add(Row::Answer(event.origin.command.clone(), answer)));
     let remembered_from = expire_answers(state, event, before.remembered_from, &mut changes)?;

@@ -1,8 +1,9 @@
-//! Counters that start at 1, with 0 for "none yet", and preconditions on a version.
+//! Counters that start at 1, with 0 for "none yet", the epochs in which they leap, and preconditions on a version.
 
 use std::fmt;
 
 use crate::digester::Digester;
+use crate::id::LedgerId;
 
 macro_rules! count_newtype {
     ($(#[$doc:meta])* $name:ident) => {
@@ -13,6 +14,12 @@ macro_rules! count_newtype {
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0 + 1)
+            }
+
+            /// The one after it, and after the floor of an epoch: see [`Epochs`](crate::ledger::Epochs).
+            #[must_use]
+            pub fn next_above(self, floor: u64) -> Self {
+                Self(self.0.max(floor) + 1)
             }
         }
 
@@ -37,8 +44,37 @@ count_newtype! {
 }
 
 count_newtype! {
-    /// The number of a revision among those of its directive: 1, 2, 3 and so on.
+    /// The number of a revision among those of its directive: 1, 2, 3 and so on, with a gap where an epoch begins.
     RevisionNumber
+}
+
+/// The events of a tenant in one ledger that continues an earlier one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Epoch {
+    /// That ledger.
+    pub ledger: LedgerId,
+    /// The event that began it.
+    pub first: Sequence,
+    /// The numbers that it gives out are above this.
+    pub floor: u64,
+}
+
+/// The epochs of a tenant, oldest first. There is none in a ledger that was never restored or recovered.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Epochs(pub Vec<Epoch>);
+
+impl Epochs {
+    /// The floor of the next event.
+    #[must_use]
+    pub fn floor(&self) -> u64 {
+        self.0.last().map_or(0, |epoch| epoch.floor)
+    }
+
+    /// The floor when an event happened.
+    #[must_use]
+    pub fn floor_at(&self, event: Sequence) -> u64 {
+        self.0.iter().rfind(|epoch| epoch.first <= event).map_or(0, |epoch| epoch.floor)
+    }
 }
 
 /// The precondition of a write.

@@ -8,7 +8,7 @@ use super::directives::{
 };
 use super::environments::{Deployment, Environment, EnvironmentName};
 use super::event::Origin;
-use super::numbers::{RevisionNumber, Sequence};
+use super::numbers::{Epochs, RevisionNumber, Sequence};
 use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
@@ -71,6 +71,8 @@ pub enum Key {
     Environment(EnvironmentName),
     /// An entry of its history, by the event that recorded it.
     Deployment(EnvironmentName, Sequence),
+    /// The epochs of the tenant.
+    Epochs,
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -128,6 +130,8 @@ pub enum Row {
     Environment(Environment),
     /// See [`Key::Deployment`].
     Deployment(EnvironmentName, Deployment),
+    /// See [`Key::Epochs`].
+    Epochs(Epochs),
 }
 
 /// The stored answer for a retry of a command.
@@ -219,6 +223,7 @@ impl Row {
             Self::MergedBy(commit, url) => Key::MergedBy(commit.clone(), url.clone()),
             Self::Environment(environment) => Key::Environment(environment.name.clone()),
             Self::Deployment(name, deployment) => Key::Deployment(name.clone(), deployment.sequence),
+            Self::Epochs(_) => Key::Epochs,
         }
     }
 }
@@ -278,6 +283,7 @@ macro_rules! readers {
 
 readers! {
     stream_head_row(Key::StreamHead,) -> StreamHead(stream_head: StreamHead);
+    epochs_row(Key::Epochs,) -> Epochs(epochs: Epochs);
     unnamed_row(Key::Unnamed,) -> Unnamed(unnamed: Unnamed);
     stored_row(Key::Stored,) -> Stored(stored: Stored);
     answer(Key::Answer(command.clone()), command: &CommandId) -> Answer(answer: Answer);
@@ -298,6 +304,11 @@ readers! {
 
 pub(super) fn stream_head<State: Rows>(state: &State) -> Result<StreamHead, State::Error> {
     Ok(stream_head_row(state)?.unwrap_or_default())
+}
+
+/// The epochs of a tenant.
+pub fn epochs<State: Rows>(state: &State) -> Result<Epochs, State::Error> {
+    Ok(epochs_row(state)?.unwrap_or_default())
 }
 
 pub(super) fn unnamed<State: Rows>(state: &State) -> Result<Unnamed, State::Error> {

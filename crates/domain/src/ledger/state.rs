@@ -7,7 +7,7 @@ use super::directives::{Directive, PullRequestState, PullRequestUrl, UNNAMED_PUL
 use super::event::{Event, Origin};
 use super::numbers::{RevisionNumber, Sequence};
 use super::packages::{DeletedPackage, Facet, File, Package, Upload};
-use super::rows::{Change, Key, PathUse, Row, Rows, Unnamed, UsedBlob};
+use super::rows::{self, Change, Key, PathUse, Row, Rows, Unnamed, UsedBlob};
 use super::validation::{self, QueueState};
 
 /// The state of one tenant in memory: for tests, and to verify a store against its events.
@@ -112,6 +112,7 @@ impl State {
                     assert!(matches!(merge, Some(Row::Merge(merge)) if merge.commit == *commit), "{url} has {merge:?}");
                 }
                 Row::Environment(one) => self.check_has(&Row::Deployment(one.name.clone(), one.current.clone())),
+                Row::Epochs(epochs) => assert!(epochs.0.is_sorted_by_key(|epoch| epoch.floor), "{epochs:?} go back"),
                 Row::StreamHead(_) | Row::Revision(_) | Row::PullRequest(_) | Row::Deployment(..) => {}
             }
         }
@@ -149,11 +150,17 @@ impl State {
         assert_eq!(listed, !directive.is_retired, "{directive:?} is listed while it is not retired");
         let (mut open, mut merged) = (Vec::new(), None);
         let mut urls = Vec::new();
-        for number in 1..=directive.revisions.number() {
-            let number = RevisionNumber::new(number);
-            let Some(Row::Revision(revision)) = self.rows.get(&Key::Revision(directive.id.clone(), number)) else {
-                panic!("revision {number} of {:?} is not there", directive.id);
-            };
+        let key = |number| Key::Revision(directive.id.clone(), RevisionNumber::new(number));
+        let Ok(epochs) = rows::epochs(self);
+        let mut previous = RevisionNumber::default();
+        for (_, row) in self.rows.range(key(0)..=key(u64::MAX)) {
+            let Row::Revision(revision) = row else { panic!("{row:?} is no revision") };
+            let (number, mut floors) = (revision.number, epochs.0.iter().map(|epoch| epoch.floor).chain([0]));
+            assert!(
+                floors.any(|floor| previous.next_above(floor) == number),
+                "a revision before {revision:?} is not there"
+            );
+            previous = number;
             let Some(Row::PullRequest(pull_request)) = self.rows.get(&Key::PullRequest(revision.pull_request.clone()))
             else {
                 panic!("the pull request of {revision:?} is not there");
@@ -167,6 +174,7 @@ impl State {
                 PullRequestState::Closed => {}
             }
         }
+        assert_eq!(previous, directive.revisions, "the latest revision of {directive:?} is not there");
         assert_eq!((&directive.open, directive.latest_merged), (&open, merged), "{directive:?}");
         if let Some(url) = directive.pull_request.as_ref().filter(|_| !directive.is_retired) {
             assert!(urls.contains(&url), "nothing was frozen of {directive:?} for its pull request");

@@ -32,6 +32,7 @@ pub(super) use fold::fold;
 pub(super) use invariants::check;
 pub(super) use judge::judge;
 pub use judge::needs_ingest;
+pub use line::through_merged_commits;
 pub use names::{CommitId, Label, LinePosition, Mark, NotACommit, QueueName, RequestNumber};
 pub use queue::{LINE_COMMITS_MAX, Line, Promotion, Queue, SLOTS_MAX, WAITING_MAX};
 pub use queue_state::QueueState;

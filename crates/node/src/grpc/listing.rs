@@ -1,12 +1,12 @@
 //! Lists the requests that were accepted within a time window, in pages.
 //!
-//! Requests are numbered without gaps, and their times never decrease, so a binary search turns the window into a range of numbers. Pages
+//! The times of requests never decrease with their numbers, so a binary search finds the end of the window. Pages
 //! go down from there: a request that arrives after the first page is on no later one.
 
 use std::ops::Range;
 
 use plimsoll_domain::ledger::validation::RequestNumber;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_store::ledger::{Ledger, LedgerError};
 use tonic::Status;
 
 use super::history::{millis, summary};
@@ -48,23 +48,43 @@ impl<'a> Listing<'a> {
     }
 
     /// `None` if this replica does not have the previous page yet, and so would skip requests.
-    pub(super) fn page(&self, state: &LocalState<'_>) -> Result<Option<ListResponse>, LedgerError> {
+    pub(super) fn page(&self, ledger: &Ledger, state: &LocalState<'_>) -> Result<Option<ListResponse>, LedgerError> {
         let latest = state.queue()?.unwrap_or_default().latest_request;
         let end = match self.before {
             Some(before) if before > latest => return Ok(None),
-            Some(before) => before.number(),
-            None => first_accepted_from(state, 1..latest.next().number(), self.accepted_ms.end)?,
+            Some(before) => before,
+            None => self.end_of_window(ledger, latest)?,
         };
-        let window_start = first_accepted_from(state, 1..end, self.accepted_ms.start)?;
-        let start = end.saturating_sub(self.page_size).max(window_start);
-        let mut page = ListResponse::default();
-        for number in (start..end).rev() {
-            page.requests.push(summary(state.name, &state.known_request(RequestNumber::new(number))?));
-        }
-        if start > window_start {
-            page.next_page_token = self.token(RequestNumber::new(start));
+        let (mut page, mut last) = (ListResponse::default(), end);
+        for request in ledger.requests_before(&self.queue.tenant, state.name, end) {
+            let request = request?;
+            if millis(request.accepted_at) < self.accepted_ms.start {
+                break;
+            }
+            if page.requests.len() as u64 == self.page_size {
+                page.next_page_token = self.token(last);
+                break;
+            }
+            page.requests.push(summary(state.name, &request));
+            last = request.number;
         }
         Ok(Some(page))
+    }
+
+    /// The least number from which on all requests were accepted after the window.
+    fn end_of_window(&self, ledger: &Ledger, latest: RequestNumber) -> Result<RequestNumber, LedgerError> {
+        let mut numbers = 1..latest.next().number();
+        while !numbers.is_empty() {
+            let middle = numbers.start.midpoint(numbers.end);
+            let nearest =
+                ledger.requests_before(&self.queue.tenant, &self.queue.name, RequestNumber::new(middle + 1)).next();
+            if nearest.transpose()?.is_none_or(|request| millis(request.accepted_at) < self.accepted_ms.end) {
+                numbers.start = middle + 1;
+            } else {
+                numbers.end = middle;
+            }
+        }
+        Ok(RequestNumber::new(numbers.start))
     }
 
     /// The checksum ties a token to its selection. It needs no key: a forged token selects only requests that its sender may read.
@@ -73,17 +93,4 @@ impl<'a> Listing<'a> {
         let checksum = blake3::hash(format!("{tenant}\n{name}\n{start}\n{end}\n{last}").as_bytes());
         format!("{last}-{}", &checksum.to_hex()[..16])
     }
-}
-
-/// The first of `numbers` that was accepted at or after a time, or else their end.
-fn first_accepted_from(state: &LocalState<'_>, mut numbers: Range<u64>, time_ms: i64) -> Result<u64, LedgerError> {
-    while !numbers.is_empty() {
-        let middle = numbers.start.midpoint(numbers.end);
-        if millis(state.known_request(RequestNumber::new(middle))?.accepted_at) < time_ms {
-            numbers.start = middle + 1;
-        } else {
-            numbers.end = middle;
-        }
-    }
-    Ok(numbers.start)
 }

@@ -89,7 +89,7 @@ impl Stovepipe for StovepipeService {
         let (headers, call) = split(call);
         let queue = self.queue_to_read(&headers, &call.queue)?;
         let listing = Listing::parse(&queue.settings, &call)?;
-        let page = read(queue, &headers, |state| listing.page(state)).await?;
+        let page = read(queue, &headers, |state| listing.page(queue.ledger.ledger(), state)).await?;
         page.map(Response::new)
             .ok_or_else(|| Status::unavailable("this node lags behind the one that sent the previous page"))
     }

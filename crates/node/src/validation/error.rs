@@ -3,7 +3,7 @@
 use plimsoll_cluster::blobs::BlobError;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::Refusal;
-use plimsoll_domain::ledger::validation::Label;
+use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_scm::ScmError;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
@@ -26,6 +26,14 @@ pub(crate) enum QueueError {
     /// The branch does not exist.
     #[error("the repository has no branch {0}")]
     BranchNotFound(String),
+    /// A promotion would drop a commit of somebody else.
+    #[error(
+        "{reference} is at {commit}, which is not on the branch, and has no green verdict in this ledger: delete that ref, or promote to another"
+    )]
+    ForeignCommit { reference: String, commit: CommitId },
+    /// A renewal has new output, and no offset.
+    #[error("must be the number of bytes of output that were sent before: the log already begins with other output")]
+    OutputMisplaced,
     /// An ingest takes long, and continues in the background.
     #[error("the branch is still being fetched")]
     StillFetching,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{
-    Action, Cause, Commit, CommitId, LINE_COMMITS_MAX, Label, LinePosition, LineUpdate, Request,
+    Action, Cause, CommitId, LINE_COMMITS_MAX, Label, LinePosition, LineUpdate, Request, through_merged_commits,
 };
 use plimsoll_domain::ledger::{Actor, CommandId, Refusal, Sequence};
 use plimsoll_scm::ScmError;
@@ -124,9 +124,11 @@ async fn try_once(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueEr
     let head = head.ok_or_else(|| QueueError::BranchNotFound(queue.settings.branch.clone()))?;
     if line.as_ref().is_none_or(|line| line.head != head) {
         let (keep, new) = fork_point(queue, &head).await?;
-        let commits = queue.source.describe(&new).await?.into_iter().rev();
+        let commits = queue.source.describe(&new).await?.into_iter().rev().collect();
+        let update = LineUpdate { keep, commits };
+        let update = queue.read(|state| through_merged_commits(state, &update)).await?.unwrap_or(update);
         let mut expected: Option<Sequence> = line.map(|line| line.changed_by);
-        for update in in_parts(keep, commits) {
+        for update in in_parts(update) {
             expected = Some(queue.submit(&call.actor, Action::UpdateLine { expected, update }).await?);
         }
     }
@@ -155,7 +157,7 @@ async fn fork_point(queue: &QueueHandle, head: &CommitId) -> Result<(Option<Line
 }
 
 /// Splits an update so that each part fits into an event.
-fn in_parts(keep: Option<LinePosition>, commits: impl Iterator<Item = Commit>) -> Vec<LineUpdate> {
+fn in_parts(LineUpdate { keep, commits }: LineUpdate) -> Vec<LineUpdate> {
     let (mut parts, mut part, mut bytes) = (Vec::new(), LineUpdate { keep, commits: Vec::new() }, 0);
     for commit in commits {
         if bytes + commit.event_bytes() > UPDATE_BYTES_MAX {

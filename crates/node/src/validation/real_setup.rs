@@ -15,11 +15,12 @@ use super::options::{GitOptions, QueueOptions, RunnerOptions};
 use super::runner::Runner;
 use super::runners::fake::FakeRunner;
 use super::runners::github_actions::GithubActions;
-use super::setup::QueueSetup;
+use super::setup::{QueueSettings, QueueSetup};
 use crate::config::Config;
 use crate::environment::{listen, system_time};
 use crate::error::StartError;
 use crate::github::Secret;
+use crate::restore;
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";
@@ -28,11 +29,18 @@ impl ValidationSetup {
     /// The queues, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its forge is down.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = &config.validation;
+        let mut shared = Shared { mirrors: config.data_dir.join(MIRRORS), ..Shared::default() };
+        if restore::is_drill(&config.data_dir) {
+            return Ok(Self {
+                queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
+                webhooks: Vec::new(),
+                grpc: None,
+            });
+        }
         let grpc = match options.grpc_listen {
             Some(address) => Some(listen(address).await?),
             None => None,
         };
-        let mut shared = Shared { mirrors: config.data_dir.join(MIRRORS), ..Shared::default() };
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
@@ -63,10 +71,19 @@ impl Shared {
                 Some(Arc::new(GithubActions::new(options.clone(), Arc::new(Tcp), self.https(), Arc::new(system_time))))
             }
         };
+        Ok(QueueSetup::new(settings.clone(), self.repository(git), runner))
+    }
+
+    /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.
+    fn idle_queue(&mut self, QueueOptions { settings, git, .. }: &QueueOptions) -> QueueSetup {
+        let settings = QueueSettings { promote: None, poll: None, is_drill: true, ..settings.clone() };
+        QueueSetup::new(settings, self.repository(git), None)
+    }
+
+    fn repository(&mut self, git: &GitOptions) -> Arc<dyn Repository> {
         let open =
             || Arc::new(Git::new(&git.location, self.mirrors.join(mirror_name(git)), git.token_file.clone())) as _;
-        let source = self.repositories.entry(git.clone()).or_insert_with(open);
-        Ok(QueueSetup::new(settings.clone(), Arc::clone(source), runner))
+        Arc::clone(self.repositories.entry(git.clone()).or_insert_with(open))
     }
 
     fn webhook(&self, options: &WebhookOptions) -> Result<Arc<Webhook>, StartError> {

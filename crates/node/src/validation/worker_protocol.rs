@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::validation::{Action, Attempt, AttemptEnd, AttemptId, Label, RequestNumber, Run};
+use plimsoll_domain::ledger::validation::{
+    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request, RequestNumber, Run,
+};
 use plimsoll_domain::ledger::{Actor, Digest, Refusal};
 use plimsoll_wire::peer::ledger::LeaseCall;
 use tokio::time::{Instant, sleep_until};
@@ -12,6 +14,9 @@ use super::error::QueueError;
 use super::logs;
 use super::queue_handle::{LocalState, QueueHandle};
 use super::runner::Build;
+
+/// How long the machine whose attempt has failed leaves the next one to others. An idle worker needs two round trips to take it.
+const HEAD_START_OF_OTHERS: Duration = Duration::from_secs(2);
 
 /// An authenticated worker.
 pub(crate) struct Worker<'a> {
@@ -44,12 +49,28 @@ impl AttemptPath {
     }
 }
 
+/// Whether the last attempt of a request has failed on the machine of a worker. Workers are named `host/1`, `host/2` by default.
+fn has_failed_at(request: &Request, worker: &Label) -> bool {
+    fn machine(name: &Label) -> &str {
+        let numbered = name.as_str().rsplit_once('/').filter(|(_, number)| number.parse::<u32>().is_ok());
+        numbered.map_or(name.as_str(), |(host, _)| host)
+    }
+    request.attempts.last().is_some_and(|last| {
+        let has_failed = matches!(
+            last.outcome(),
+            Some(AttemptOutcome::Failed | AttemptOutcome::TimedOut | AttemptOutcome::NotStarted)
+        );
+        has_failed && machine(&last.runner) == machine(worker)
+    })
+}
+
 impl Worker<'_> {
     /// Takes the next attempt of the oldest request that needs one. If there is none, this waits up to `wait` for one, but does not take
     /// it: the worker may have gone meanwhile, which a connection does not reliably show. A worker that is alive asks again.
     pub(crate) async fn take(&self, name: &Label, wait: Duration) -> Result<Option<Build>, QueueError> {
         let (queue, until) = (self.queue, Instant::now() + wait);
         let (mut changes, mut has_waited) = (queue.subscribe(), false);
+        let others_first_until = until.min(Instant::now() + HEAD_START_OF_OTHERS);
         // A node that is cut off would never see new work. An error sends the worker to another one.
         queue.ledger.catch_up_with_latest().await?;
         loop {
@@ -61,10 +82,12 @@ impl Worker<'_> {
                     return Ok(Some(Build::new(&queue.settings.name, request, open)));
                 }
             }
-            if let Some(request) = requests.iter().find(|request| request.awaits_runner()) {
-                if has_waited {
-                    return Ok(None);
-                }
+            let has_work = requests.iter().any(Request::awaits_runner);
+            if has_work && has_waited {
+                return Ok(None);
+            }
+            let may_take = |request: &Request| !has_failed_at(request, name) || Instant::now() >= others_first_until;
+            if let Some(request) = requests.iter().find(|request| request.awaits_runner() && may_take(request)) {
                 let attempt = AttemptId { request: request.number, mark: queue.ledger.draw_mark() };
                 match queue
                     .submit(self.actor, Action::Take { attempt, runner: name.clone(), lease: Some(self.lease) })
@@ -78,7 +101,8 @@ impl Worker<'_> {
             tokio::select! {
                 biased;
                 () = queue.stopped() => return Ok(None),
-                () = changes.next() => has_waited = true,
+                () = changes.next() => has_waited = !has_work,
+                () = sleep_until(others_first_until), if has_work => {}
                 () = sleep_until(until) => return Ok(None),
             }
         }
@@ -90,13 +114,22 @@ impl Worker<'_> {
         if attempt.end.is_some() {
             return Err(Refusal::LeaseLost.into());
         }
+        let is_misplaced = output_offset == 0 && !output.is_empty() && !self.begins_log(id, output).await?;
+        // The lease is renewed all the same: the build is not at fault.
+        let output = if is_misplaced { "" } else { output };
         let tail = logs::tail(output);
         let offset = output_offset.saturating_add((output.len() - tail.len()) as u64);
         self.queue.ledger.call_lease(id.mark, LeaseCall::Renew { offset, output: tail.into() }).await?;
         if (has_started && attempt.started_at.is_none()) || (run.is_some() && attempt.run.is_none()) {
             self.queue.submit(self.actor, Action::Progress { attempt: id, run, has_started }).await?;
         }
-        Ok(())
+        if is_misplaced { Err(QueueError::OutputMisplaced) } else { Ok(()) }
+    }
+
+    /// Whether the log so far and an output can both begin at offset 0.
+    async fn begins_log(&self, attempt: AttemptId, output: &str) -> Result<bool, QueueError> {
+        let log = logs::streamed(self.queue, attempt.mark).await?;
+        Ok(log.starts_with(output) || output.starts_with(&log) || output.ends_with(&log))
     }
 
     pub(crate) async fn finish(&self, path: AttemptPath, mut end: AttemptEnd, output: &str) -> Result<(), QueueError> {

@@ -4,7 +4,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{
     Directive, DirectiveId, PullRequest, PullRequestState, PullRequestUrl, Repository, RepositoryId, Revision,
 };
-use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Rows as _, Sequence};
+use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Rows as _, Sequence, epochs};
 use plimsoll_wire::record::ledger::decode_row;
 
 use super::{AsOf, Ledger, LedgerError, layout};
@@ -131,6 +131,19 @@ impl Ledger {
             page.revisions.push(revision);
         }
         Ok(page)
+    }
+
+    /// How many revisions a directive has. That is the number of the latest, unless an epoch has left a gap before it.
+    pub fn revision_count(&self, tenant: &TenantId, directive: &Directive) -> Result<u64, LedgerError> {
+        let latest = directive.revisions.number();
+        if epochs(&self.tenant(tenant))?.0.first().is_none_or(|epoch| latest <= epoch.floor) {
+            return Ok(latest);
+        }
+        let range = KeyRange::prefix(&layout::revisions(tenant, &directive.id));
+        Ok(self
+            .engine()
+            .scan(Table::LedgerState, range, Direction::Forward)
+            .try_fold(0, |count, row| row.map(|_| count + 1))?)
     }
 
     /// The latest revision before one whose pull request was merged, among the `looked_at_max` before it.

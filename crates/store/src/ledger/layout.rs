@@ -68,6 +68,7 @@ const MERGE: u8 = 28;
 const MERGED_BY: u8 = 29;
 const ENVIRONMENT: u8 = 30;
 const DEPLOYMENT: u8 = 31;
+const EPOCHS: u8 = 32;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -219,6 +220,7 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
             key(tenant, &[&[MERGED_BY], commit.as_str().as_bytes(), &[0], url.as_str().as_bytes()])
         }
         Key::Environment(name) => key(tenant, &[&[ENVIRONMENT], name.as_str().as_bytes()]),
+        Key::Epochs => key(tenant, &[&[EPOCHS]]),
         Key::Deployment(name, event) => {
             key(tenant, &[&[DEPLOYMENT], name.as_str().as_bytes(), &[0], &event.number().to_be_bytes()])
         }

@@ -4,7 +4,9 @@ use std::ops::Bound;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Row;
-use plimsoll_domain::ledger::validation::{Colour, CommitId, LinePosition, LineVerdict, QueueKey, QueueName, QueueRow};
+use plimsoll_domain::ledger::validation::{
+    Colour, CommitId, LinePosition, LineVerdict, QueueKey, QueueName, QueueRow, Request, RequestNumber,
+};
 
 use super::{AsOf, Ledger, LedgerError, layout};
 use crate::engine::{Direction, KeyRange};
@@ -32,6 +34,20 @@ impl Ledger {
             }
         }
         Ok(None)
+    }
+
+    /// The requests below a number, newest first. Their numbers may have gaps.
+    pub fn requests_before(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+        before: RequestNumber,
+    ) -> impl Iterator<Item = Result<Request, LedgerError>> {
+        let key = |number| layout::queue_row(tenant, queue, &QueueKey::Request(number));
+        let range =
+            KeyRange { start: Bound::Included(key(RequestNumber::default())), end: Bound::Excluded(key(before)) };
+        let pick = |row| if let Row::Validation(_, QueueRow::Request(request)) = row { Some(request) } else { None };
+        self.scan_rows(tenant, (range, Direction::Backward), pick)
     }
 
     /// Up to `limit` commits of the branch whose ids begin with these lower-case digits.

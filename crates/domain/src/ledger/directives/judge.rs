@@ -54,7 +54,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
             if let Some(refusal) = Refusal::of_precondition(expected, Some(present.version)) {
                 return Ok(Ruling::Refused(refusal));
             }
-            let (version, is_retired) = (present.version.next(), true);
+            let (version, is_retired) = (present.version.next_above(rows::epochs(state)?.floor()), true);
             let directive = Directive { version, is_retired, written_by: event, written_at: now, ..present.clone() };
             Ok(happened(Event::Retired { directive: Box::new(directive) }))
         }
@@ -170,13 +170,14 @@ fn write<State: Rows>(
     let raised = wanted.pull_request.as_ref();
     let is_raised = raised.is_some() && raised != present.and_then(|directive| directive.pull_request.as_ref());
     let NewContent { title, goal, pull_request, branch } = wanted;
+    let floor = rows::epochs(state)?.floor();
     let mut directive = Directive {
         id: id.clone(),
         title,
         goal,
         pull_request,
         branch,
-        version: before.map_or(Version::default(), |before| before.version).next(),
+        version: before.map_or(Version::default(), |before| before.version).next_above(floor),
         revisions: before.map_or(RevisionNumber::default(), |before| before.revisions),
         open: before.map(|before| before.open.clone()).unwrap_or_default(),
         latest_merged: before.and_then(|before| before.latest_merged),
@@ -194,7 +195,7 @@ fn write<State: Rows>(
             if revisions.len() == PULL_REQUEST_REVISIONS_MAX {
                 return Ok(Ruling::Refused(Refusal::PullRequestFull));
             }
-            directive.revisions = directive.revisions.next();
+            directive.revisions = directive.revisions.next_above(floor);
             directive
                 .set_revision_state(directive.revisions, known.map_or(PullRequestState::Open, |known| known.state));
             frozen = Some(directive.revisions);

@@ -2,7 +2,7 @@
 
 use crate::id::check_plain;
 use crate::ledger::command::Actor;
-use crate::ledger::numbers::{Sequence, Version};
+use crate::ledger::numbers::{Epochs, Sequence, Version};
 use crate::ledger::packages::{PackageId, PackageName, Subject};
 use crate::ledger::text::Digest;
 use crate::newtype::text_newtype;
@@ -60,9 +60,16 @@ pub struct DeployedPackage {
 }
 
 impl Deployment {
-    /// The version of the environment while this runs. It is the number of the event, so an environment that is deleted and created
-    /// again never repeats a version.
+    /// The version of the environment while this runs. It is the number of the event, above the floor of its epoch. So an environment
+    /// that is deleted and created again never repeats a version.
     #[must_use]
+    pub fn version_in(&self, epochs: &Epochs) -> Version {
+        Version::new(epochs.floor_at(self.sequence) + self.sequence.number())
+    }
+
+    /// The version in a ledger that was never restored or recovered.
+    #[must_use]
+    #[deprecated(note = "use `version_in`, which is also right after a restore")]
     pub const fn version(&self) -> Version {
         Version::new(self.sequence.number())
     }

@@ -21,7 +21,10 @@ pub(in crate::ledger) fn judge<State: Rows>(
 ) -> Result<Ruling, State::Error> {
     let (Command::Deploy { name, expected, .. } | Command::Delete { name, expected }) = command;
     let before = rows::environment(state, name)?;
-    if let Some(refusal) = Refusal::of_precondition(expected, before.as_ref().map(|before| before.current.version())) {
+    let epochs = rows::epochs(state)?;
+    if let Some(refusal) =
+        Refusal::of_precondition(expected, before.as_ref().map(|before| before.current.version_in(&epochs)))
+    {
         return Ok(Ruling::Refused(refusal));
     }
     let Command::Deploy { target, url, .. } = command else {

@@ -91,7 +91,7 @@ fn ingest<State: Rows>(
     };
     let request = match scheduler.state.latest_request(head)? {
         Some(latest) if !needs_another(&latest) => latest,
-        previous => scheduler.accept(commit, previous.as_ref()),
+        previous => scheduler.accept(commit, previous.as_ref())?,
     };
     let (number, accepted_by) = (request.number, request.accepted_by);
     scheduler.supersede_with(number)?;

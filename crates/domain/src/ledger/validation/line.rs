@@ -1,15 +1,52 @@
 //! Follows the first-parent line of a branch through pushes and force pushes.
 
 use std::collections::BTreeMap;
+use std::iter;
 
 use super::command::LineUpdate;
-use super::commit::{Commit, LineVerdict, Location};
+use super::commit::{Commit, LineVerdict, Location, MERGED_COMMITS_MAX};
 use super::names::LinePosition;
 use super::queue::{LINE_COMMITS_MAX, Line, Queue};
 use super::queue_state::QueueState;
 use super::row::{QueueKey, QueueRow};
 use crate::ledger::numbers::Sequence;
 use crate::ledger::rows::Rows;
+
+/// Keeps the commits that an update would drop from the line, if a new commit has merged them. `None` if there are none.
+///
+/// After `git pull` and a push, the former head is the *second* parent of a merge. Nothing was removed from the branch, so the line goes
+/// on from that head to the merge, and the new commits before the merge count as merged by it.
+pub fn through_merged_commits<State: Rows>(
+    state: &QueueState<'_, State>,
+    update: &LineUpdate,
+) -> Result<Option<LineUpdate>, State::Error> {
+    let last = state.queue()?.and_then(|queue| queue.line).map(|line| line.last);
+    if update.keep == last {
+        return Ok(None);
+    }
+    // The newest commit of the line that is merged, and the index of its merge.
+    let mut newest: Option<(LinePosition, usize)> = None;
+    for (index, commit) in update.commits.iter().enumerate() {
+        for merged in &commit.merged {
+            let beyond = newest.map_or(update.keep.unwrap_or_default(), |(position, _)| position);
+            if let Some(position) = state.position(merged)?.filter(|position| *position > beyond) {
+                newest = Some((position, index));
+            }
+        }
+    }
+    let Some((keep, index)) = newest else { return Ok(None) };
+    let (before, from_merge) = update.commits.split_at(index);
+    let mut commits = from_merge.to_vec();
+    let of_before = before.iter().rev().flat_map(|commit| iter::once(&commit.id).chain(&commit.merged));
+    commits[0].merged.clear();
+    for id in from_merge[0].merged.iter().chain(of_before) {
+        if commits[0].merged.len() < MERGED_COMMITS_MAX && state.location(id)?.is_none_or(|known| known.position > keep)
+        {
+            commits[0].merged.push(id.clone());
+        }
+    }
+    Ok(Some(LineUpdate { keep: Some(keep), commits }))
+}
 
 /// The queue after an update; `None` if the update does not fit its line.
 pub(super) fn updated<State: Rows>(

@@ -18,7 +18,7 @@ text_newtype! {
 }
 
 count_newtype! {
-    /// The number of a request within its queue: 1, 2, 3 and so on.
+    /// The number of a request within its queue: 1, 2, 3 and so on, with a gap where an epoch begins.
     RequestNumber
 }
 

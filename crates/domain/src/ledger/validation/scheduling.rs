@@ -10,7 +10,7 @@ use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
 use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::Rows;
+use crate::ledger::rows::{self, Rows};
 use crate::ledger::ruling::Times;
 use crate::planted::{self, Bug};
 
@@ -39,8 +39,8 @@ impl<'a, State: Rows> Scheduler<'a, State> {
     }
 
     /// Adds a request to those that wait.
-    pub(super) fn accept(&mut self, commit: Commit, previous: Option<&Request>) -> Request {
-        let number = self.queue.latest_request.next();
+    pub(super) fn accept(&mut self, commit: Commit, previous: Option<&Request>) -> Result<Request, State::Error> {
+        let number = self.queue.latest_request.next_above(rows::epochs(self.state.tenant)?.floor());
         self.queue.latest_request = number;
         self.queue.waiting.push(number);
         let retried = previous.filter(|previous| previous.retry_at.is_some());
@@ -62,7 +62,7 @@ impl<'a, State: Rows> Scheduler<'a, State> {
             attempts: Vec::new(),
         };
         self.put(request.clone());
-        request
+        Ok(request)
     }
 
     /// Supersedes the waiting requests with that of the head, unless they were forced.

@@ -41,7 +41,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Sequence, Version};
+use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epochs, Sequence, Version, epochs};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
@@ -141,6 +141,11 @@ impl<'a> Reading<'a> {
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
         let has_caught_up = ledger.prepare_read(wants_latest).await?;
         Ok(Self::of(ledger, caller, if has_caught_up { HeaderValue::from_static("0") } else { age_of(ledger) }))
+    }
+
+    /// To be read after the events whose floors are wanted.
+    fn epochs(&self) -> Result<Epochs, LedgerError> {
+        epochs(&self.ledger.ledger().tenant(&self.tenant))
     }
 
     /// Reads what is here, where that can be done without a wait.

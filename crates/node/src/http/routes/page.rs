@@ -1,6 +1,9 @@
 //! The parameters `limit` and `page` of lists. A page is opaque to clients; inside, it is the name of the last item
 //! before it, in hex digits, after a letter for the kind of list.
 
+use plimsoll_domain::ledger::{Epochs, Sequence};
+use plimsoll_wire::problem::Kind;
+
 use crate::http::error::ApiError;
 use crate::http::extract::Query;
 
@@ -77,6 +80,28 @@ pub(super) fn encode(list: List, name: &str) -> String {
     std::iter::once(list.letter()).chain(digits).collect()
 }
 
+/// Like [`page`], in a list that goes by events. After a restore, the number of a lost event is that of another one.
+pub(super) fn event(query: &Query<'_>, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
+    let parse = |name: &str| {
+        let (event, floor) = name.split_once(' ').unwrap_or((name, "0"));
+        Some((Sequence::new(event.parse().ok()?), floor.parse::<u64>().ok()?))
+    };
+    match page(query, list, parse)? {
+        Some((event, floor)) if floor != epochs.floor_at(event) => {
+            Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
+        }
+        page => Ok(page.map(|(event, _)| event)),
+    }
+}
+
+/// The page after the item of this event.
+pub(super) fn encode_event(list: List, event: Sequence, epochs: &Epochs) -> String {
+    match epochs.floor_at(event) {
+        0 => encode(list, &event.to_string()),
+        floor => encode(list, &format!("{event} {floor}")),
+    }
+}
+
 fn decode(list: List, page: &str) -> Option<String> {
     let digits = page.strip_prefix(list.letter())?.as_bytes();
     if !digits.len().is_multiple_of(2) {
@@ -103,6 +128,20 @@ mod tests {
         for page in ["", "x", "p6", "p6G", "p6A", "pff"] {
             assert_eq!(decode(List::Projections, page), None, "{page}");
         }
+    }
+
+    #[test]
+    fn the_page_of_an_event_that_a_restore_has_lost_is_gone() {
+        use plimsoll_domain::{id::LedgerId, ledger::Epoch};
+        let restored = Epochs(vec![Epoch { ledger: LedgerId::new(1), first: Sequence::new(5), floor: 1_000 }]);
+        let read = |number, given_in: &Epochs| {
+            let uri =
+                format!("/?page={}", encode_event(List::Packages, Sequence::new(number), given_in)).parse().unwrap();
+            event(&Query::parse(&uri, &["page"]).unwrap(), List::Packages, &restored).map_err(|error| error.kind())
+        };
+        assert_eq!(read(4, &Epochs::default()), Ok(Some(Sequence::new(4))));
+        assert_eq!(read(6, &Epochs::default()), Err(Kind::PositionGone));
+        assert_eq!(read(6, &restored), Ok(Some(Sequence::new(6))));
     }
 
     #[test]

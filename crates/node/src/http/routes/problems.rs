@@ -54,7 +54,7 @@ problems! {
     OfListing: MethodNotAllowed;
     OfChanges: MethodNotAllowed, PositionGone;
     OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField;
-    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, LedgerNotFormed, NoMajority;
+    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority;
     OfLedgerWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherVersion, KeyReused,
         VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
     OfPackageWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, BytesNotHere,

@@ -1,9 +1,12 @@
 //! Moves a ref to the last green commit. It is a task of its own, so a failure never blocks the queue.
+//!
+//! The ref moves back only if a force push has removed its commit from the branch, and that commit was green here. A commit of the branch
+//! that is ahead of last green stays, as after a restore. Any other commit is not ours to overwrite.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{Action, CommitId, Label, Promotion};
+use plimsoll_domain::ledger::validation::{Action, Colour, CommitId, Label, Promotion};
 use plimsoll_scm::ScmError;
 use tokio::time::sleep;
 
@@ -41,30 +44,60 @@ pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
 /// Tries once, and records the result in the ledger if it is new.
 async fn promote(queue: &QueueHandle, reference: &str, green: &CommitId) -> Result<(), QueueError> {
     let moved = move_ref(queue, reference, green).await;
+    let at = moved.as_ref().unwrap_or(green);
     let error = match &moved {
-        Ok(()) => None,
+        Ok(_) => None,
+        Err(error @ QueueError::ForeignCommit { .. }) => Some(Label::new(&error.to_string())),
         Err(QueueError::Source(error)) if *error != ScmError::RefMoved => Some(Label::new(&error.to_string())),
-        Err(_) => return moved,
+        Err(_) => return moved.map(drop),
     };
     let known = queue.state().await?.promotion;
-    if !known.is_some_and(|known| known.commit == *green && is_same_cause(known.error.as_ref(), error.as_ref())) {
+    if !known.is_some_and(|known| known.commit == *at && is_same_cause(known.error.as_ref(), error.as_ref())) {
         if let Some(error) = &error {
             tracing::warn!(queue = %queue.settings.name, reference, %error, "cannot promote the last green commit");
         }
-        queue.submit_until_decided(Action::ReportPromotion(Promotion { commit: green.clone(), error })).await?;
+        queue.submit_until_decided(Action::ReportPromotion(Promotion { commit: at.clone(), error })).await?;
     }
-    moved
+    moved.map(drop)
 }
 
+/// Returns where the ref is afterwards.
+///
 /// The ref is read before the ledger confirms the commit. So if a later leader has moved it since, the compare-and-swap fails.
-async fn move_ref(queue: &QueueHandle, reference: &str, green: &CommitId) -> Result<(), QueueError> {
-    let current = queue.source.refs(&[reference]).await?.remove(reference);
+async fn move_ref(queue: &QueueHandle, reference: &str, green: &CommitId) -> Result<CommitId, QueueError> {
+    let (name, branch) = (&queue.settings.name, queue.settings.branch_ref());
+    let mut refs = queue.source.refs(&[reference, &branch]).await?;
+    let current = refs.remove(reference);
     if current.as_ref() == Some(green) {
-        return Ok(());
+        return Ok(green.clone());
     }
     queue.ledger.catch_up_with_latest().await?;
-    if queue.state().await?.last_green.is_none_or(|last| last.commit != *green) {
+    let (state, location, requests) = queue
+        .read(|state| match &current {
+            Some(current) => Ok((state.queue()?, state.location(current)?, state.commit_requests(current)?)),
+            None => Ok((state.queue()?, None, None)),
+        })
+        .await?;
+    let state = state.unwrap_or_default();
+    let Some(last_green) = state.last_green.as_ref().filter(|last| last.commit == *green) else {
         return Err(ScmError::RefMoved.into());
+    };
+    let was_green =
+        requests.and_then(|requests| requests.verdict).is_some_and(|verdict| verdict.colour == Colour::Green);
+    match (&current, location) {
+        (Some(current), Some(location)) if location.position > last_green.position => {
+            tracing::info!(queue = %name, reference, at = %current, %green, "the promoted ref stays, as it is ahead of last green");
+            return Ok(current.clone());
+        }
+        // The commit may be among those that the next ingest brings.
+        (Some(_), None) if !was_green && state.head() != refs.get(&branch) => return Err(ScmError::RefMoved.into()),
+        (Some(current), None) if !was_green => {
+            return Err(QueueError::ForeignCommit { reference: reference.to_owned(), commit: current.clone() });
+        }
+        _ => {}
     }
-    Ok(queue.source.move_ref(reference, current.as_ref(), green, &queue.settings.branch_ref()).await?)
+    queue.source.move_ref(reference, current.as_ref(), green, &branch).await?;
+    let from = current.as_ref().map(CommitId::as_str);
+    tracing::info!(queue = %name, reference, from, to = %green, "promoted the last green commit");
+    Ok(green.clone())
 }

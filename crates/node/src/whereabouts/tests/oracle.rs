@@ -109,7 +109,7 @@ impl<'a> Oracle<'a> {
                 EventBody::Environments(environments::Event::Deleted(name)) => {
                     oracle.environments.remove(name.as_str());
                 }
-                EventBody::FoundDone { .. } => {}
+                EventBody::EpochBegun { .. } | EventBody::FoundDone { .. } => {}
             }
         }
         let start = Position { sequence: 0, ..history.projections.position() };

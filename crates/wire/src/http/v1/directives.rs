@@ -149,7 +149,7 @@ pub struct DirectiveRevision {
     pub pr_branch: Option<String>,
     /// The state of the pull request: `open`, `closed` or `merged`.
     pub pr_state: String,
-    /// Its number among the revisions of the directive: 1, 2, 3.
+    /// Its number among the revisions of the directive: 1, 2, 3, with a gap after a restore.
     #[schema(minimum = 1)]
     pub version: u64,
     /// The time at which it was saved.

@@ -22,6 +22,7 @@ use super::form::Recorded;
 use crate::canonical::{NotCanonical, Value};
 
 const FOUND_DONE: &str = "v1.command.found_done";
+const EPOCH_BEGUN: &str = "v1.ledger.epoch_begun";
 const WRITTEN: &str = "v1.directive.written";
 const RETIRED: &str = "v1.directive.retired";
 const REPORTED: &str = "v1.pull_request.reported";
@@ -32,8 +33,18 @@ const DEPLOYED: &str = "v1.environment.deployed";
 const ENVIRONMENT_DELETED: &str = "v1.environment.deleted";
 
 /// The types of all events but those of packages and queues.
-const ALL: [&str; 9] =
-    [FOUND_DONE, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED, DEPLOYED, ENVIRONMENT_DELETED];
+const ALL: [&str; 10] = [
+    FOUND_DONE,
+    EPOCH_BEGUN,
+    WRITTEN,
+    RETIRED,
+    REPORTED,
+    REPORTED_WITH_TIME,
+    SEEN,
+    MERGE_REPORTED,
+    DEPLOYED,
+    ENVIRONMENT_DELETED,
+];
 
 /// The type of the event that finalizes a package.
 pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
@@ -78,6 +89,9 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
     };
     match body {
         EventBody::FoundDone { by } => (kind(FOUND_DONE, "event", by.to_string()), Value::map([])),
+        EventBody::EpochBegun { ledger, floor } => {
+            (kind(EPOCH_BEGUN, "ledger", ledger.to_string()), Value::map([("floor", Some(Value::count(*floor)))]))
+        }
         EventBody::Directives(event) => match event {
             directives::Event::Written { directive, frozen } => {
                 (kind(WRITTEN, "directive", directive.id.to_string()), written(directive, *frozen))
@@ -169,6 +183,10 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             frozen: fields.revision("frozen_revision")?,
             directive: Box::new(fields.directive(event)?),
         }),
+        EPOCH_BEGUN => EventBody::EpochBegun {
+            ledger: subject.parse().map_err(|_| EventError::Field("subject_id"))?,
+            floor: fields.count("floor")?.ok_or(EventError::Field("floor"))?,
+        },
         RETIRED => {
             let directive = Directive { is_retired: true, ..fields.directive(event)? };
             EventBody::Directives(directives::Event::Retired { directive: Box::new(directive) })

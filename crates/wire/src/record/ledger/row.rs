@@ -5,12 +5,14 @@ mod pull_requests;
 
 use std::borrow::Cow;
 
+use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::directives::{
     BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Revision, Title,
 };
 use plimsoll_domain::ledger::packages::{ComparedPath, Facet, File, Package, PackageId, Sha256, UploadId};
 use plimsoll_domain::ledger::{
-    Answer, CommandId, PathUse, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed, UsedBlob, Version,
+    Answer, CommandId, Epoch, Epochs, PathUse, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed,
+    UsedBlob, Version,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -54,6 +56,26 @@ enum RowV1<'a> {
     Environment(EnvironmentV1),
     Deployment(String, DeploymentV1),
     RetainedPackage { package: PackageV1<'a>, environments: u64 },
+    Epochs(Vec<EpochV1>),
+}
+
+#[derive(Serialize, Deserialize)]
+struct EpochV1 {
+    ledger: u64,
+    first: u64,
+    floor: u64,
+}
+
+impl From<&Epoch> for EpochV1 {
+    fn from(epoch: &Epoch) -> Self {
+        Self { ledger: epoch.ledger.number(), first: epoch.first.number(), floor: epoch.floor }
+    }
+}
+
+impl From<EpochV1> for Epoch {
+    fn from(epoch: EpochV1) -> Self {
+        Self { ledger: LedgerId::new(epoch.ledger), first: Sequence::new(epoch.first), floor: epoch.floor }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -238,6 +260,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::MergedBy(commit, url) => RowV1::MergedBy { commit: commit.write(), url: url.write() },
         Row::Environment(environment) => RowV1::Environment(environment.write()),
         Row::Deployment(name, deployment) => RowV1::Deployment(name.write(), deployment.write()),
+        Row::Epochs(epochs) => RowV1::Epochs(epochs.0.iter().map(Into::into).collect()),
     };
     encode(SCHEMA, &row)
 }
@@ -298,6 +321,7 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::MergedBy { commit, url } => Row::MergedBy(read(commit)?, read(url)?),
         RowV1::Environment(environment) => Row::Environment(read(environment)?),
         RowV1::Deployment(name, deployment) => Row::Deployment(read(name)?, read(deployment)?),
+        RowV1::Epochs(epochs) => Row::Epochs(Epochs(epochs.into_iter().map(Into::into).collect())),
         RowV1::RetainedPackage { package, environments } => {
             Row::Package(Package { environments, ..package.try_into()? })
         }

@@ -36,10 +36,16 @@ struct Open<'a> {
 pub(super) async fn around(context: &Context, selection: Selection<'_>) -> Read<Markup> {
     let id = selection.directive;
     let list = revisions(context, id, None).await?;
-    let newest = list.revisions.first().map_or(0, |newest| newest.version);
+    let mut count = list.revisions.len() as u64;
+    if list.next.is_some() {
+        let siblings = folder(context, id.trim_end_matches(|letter| letter != '/'), None).await?.directives;
+        // The number of the newest is their count, unless a restore has left a gap.
+        let newest = list.revisions.first().map_or(0, |newest| newest.version);
+        count = siblings.iter().find(|leaf| leaf.id == id).map_or(newest, |leaf| leaf.revisions);
+    }
     let rows = revision_rows(id, &list, selection.revision);
     let current = selection.revision.is_none().then_some("page");
-    let row = html! { li data-key=(id) { a href=(links::directive(id)) aria-current=[current] { bdi { (name(id)) } } (revisions_folder(id, newest, Some(&rows))) } };
+    let row = html! { li data-key=(id) { a href=(links::directive(id)) aria-current=[current] { bdi { (name(id)) } } (revisions_folder(id, count, Some(&rows))) } };
     let mut open = Open { id, row };
     for path in id.rmatch_indices('/').map(|(slash, _)| &id[..=slash]) {
         let rows = folder_rows(path, &folder(context, path, None).await?, Some(&open));

@@ -72,7 +72,10 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
             package_id: environment.current.package.as_ref().map(|package| package.id.to_string()),
             ..new("environment", environment.name.as_str(), "deployed")
         }),
-        EventBody::Packages(_) | EventBody::Environments(_) | EventBody::FoundDone { .. } => None,
+        EventBody::Packages(_)
+        | EventBody::Environments(_)
+        | EventBody::EpochBegun { .. }
+        | EventBody::FoundDone { .. } => None,
     };
     Ok(item.map(|item| Activity { at: event.origin.created_at.to_text(), region: region.map(String::from), ..item }))
 }

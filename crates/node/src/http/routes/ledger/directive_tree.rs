@@ -43,11 +43,11 @@ pub(super) async fn list_folder(State(app): State<App>, head: Parts) -> Result<R
     let from = page::page(&query, List::DirectiveTree, |id| DirectiveId::parse(id).ok())?;
     let page =
         reading.ledger.ledger().directive_folder(&reading.tenant, folder, from.as_ref(), page::limit(&query)?)?;
-    let directives = page.directives.into_iter().map(|directive| DirectiveLeaf {
-        id: directive.id.into(),
-        title: directive.title.map(String::from),
-        revisions: directive.revisions.number(),
-    });
+    let mut directives = Vec::new();
+    for directive in page.directives {
+        let revisions = reading.ledger.ledger().revision_count(&reading.tenant, &directive)?;
+        directives.push(DirectiveLeaf { id: directive.id.into(), title: directive.title.map(String::from), revisions });
+    }
     let next = page.next.map(|id| page::encode(List::DirectiveTree, id.as_str()));
-    tagged(&reading, &head, &DirectiveFolder { folders: page.folders, directives: directives.collect(), next })
+    tagged(&reading, &head, &DirectiveFolder { folders: page.folders, directives, next })
 }

@@ -7,7 +7,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{
     self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Invalid, Patch, WriteDraft,
 };
-use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber, Sequence};
+use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{
     Directive, DirectivePage, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
@@ -80,11 +80,12 @@ pub(super) async fn list_directives(State(app): State<App>, request: Request) ->
     let (head, _) = request.into_parts();
     let reading = Reading::begin(&app, &head.headers).await?;
     let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let before = page::page(&query, List::Directives, |event| event.parse().ok().map(Sequence::new))?;
+    let before = page::event(&query, List::Directives, &reading.epochs()?)?;
     let page = reading.ledger.ledger().directives(&reading.tenant, before, page::limit(&query)?)?;
+    let epochs = reading.epochs()?;
     Ok(reading.answer(&DirectivePage {
         items: page.directives.iter().map(summary).collect(),
-        next: page.next.map(|event| page::encode(List::Directives, &event.to_string())),
+        next: page.next.map(|event| page::encode_event(List::Directives, event, &epochs)),
     }))
 }
 

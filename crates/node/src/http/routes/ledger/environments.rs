@@ -8,8 +8,8 @@ use http::{StatusCode, Uri, header};
 use plimsoll_domain::ledger::environments::{
     Command, Deployment, Environment, EnvironmentName, EnvironmentUrl, Event, Target,
 };
-use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::ledger::{Digest, EventBody, Refusal, Rows as _, Sequence};
+use plimsoll_domain::ledger::packages::{PackageId, Subject};
+use plimsoll_domain::ledger::{Digest, Epochs, EventBody, Refusal, Rows as _, Sequence, epochs};
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
@@ -66,7 +66,9 @@ pub(super) async fn list_environments(State(app): State<App>, head: Parts) -> Re
     let after = page::page(&query, List::Environments, |name| EnvironmentName::parse(name).ok())?;
     let found = reading.ledger.ledger().environments(&reading.tenant, after.as_ref(), limit + 1)?;
     let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
-    tagged(&reading, &head, &v1::EnvironmentPage { items: found.iter().take(limit).map(shown).collect(), next })
+    let epochs = reading.epochs()?;
+    let items = found.iter().take(limit).map(|environment| shown(environment, &epochs)).collect();
+    tagged(&reading, &head, &v1::EnvironmentPage { items, next })
 }
 
 /// Read an environment
@@ -89,7 +91,8 @@ pub(super) async fn get_environment(State(app): State<App>, head: Parts) -> Resu
     Query::none(&head.uri)?;
     let environment = reading.ledger.ledger().environment(&reading.tenant, &name)?;
     let environment = environment.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
-    with_tag(&reading, &head, &environment.current.version().to_string(), to_json(&shown(&environment)))
+    let shown = shown(&environment, &reading.epochs()?);
+    with_tag(&reading, &head, &shown.current.version.to_string(), to_json(&shown))
 }
 
 /// List the deployments of an environment
@@ -110,14 +113,16 @@ pub(super) async fn list_deployments(State(app): State<App>, head: Parts) -> Res
     let reading = Reading::begin(&app, &head.headers).await?;
     let (name, query) = (environment_in_path(&head.uri)?, Query::parse(&head.uri, &["limit", "page"])?);
     let limit = page::limit(&query)?;
-    let before = page::page(&query, List::Deployments, |event| event.parse().ok().map(Sequence::new))?;
+    let before = page::event(&query, List::Deployments, &reading.epochs()?)?;
     let found = reading.ledger.ledger().deployments(&reading.tenant, &name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     if found.is_empty() && before.is_none() {
         return Err(reading.not_found(ENVIRONMENT));
     }
-    let next = (found.len() > limit).then(|| page::encode(List::Deployments, &found[limit - 1].sequence.to_string()));
-    tagged(&reading, &head, &v1::DeploymentPage { items: found.iter().take(limit).map(deployment).collect(), next })
+    let epochs = reading.epochs()?;
+    let next = (found.len() > limit).then(|| page::encode_event(List::Deployments, found[limit - 1].sequence, &epochs));
+    let items = found.iter().take(limit).map(|one| deployment(one, &epochs)).collect();
+    tagged(&reading, &head, &v1::DeploymentPage { items, next })
 }
 
 /// Report what runs in an environment
@@ -142,10 +147,13 @@ pub(super) async fn put_environment(State(app): State<App>, head: Parts, body: B
     let (name, expected) = (environment_in_path(&head.uri)?, expected_version(&head.headers)?);
     Query::none(&head.uri)?;
     let put: v1::PutEnvironment = writing.receive_json(&app, &head, body).await?;
+    check_new_name(&writing, &name)?;
     let url = put.url.as_deref().map(url).transpose()?;
     let by = writing.submit(Command::Deploy { name, target: target(&writing, put).await?, url, expected }).await?;
     let environment = deployed_by(&writing, by)?;
-    Ok(([(header::ETAG, entity_tag(environment.current.version()))], json(&shown(&environment))).into_response())
+    let epochs = epochs(&writing.ledger.ledger().tenant(&writing.tenant))?;
+    let tag = entity_tag(environment.current.version_in(&epochs));
+    Ok(([(header::ETAG, tag)], json(&shown(&environment, &epochs))).into_response())
 }
 
 /// Delete an environment
@@ -170,6 +178,17 @@ fn environment_in_path(uri: &Uri) -> Result<EnvironmentName, ApiError> {
     name_in_path(uri, "/environments/", "name", EnvironmentName::parse)
 }
 
+/// A stray space would make a second environment that looks like the first. One that is stored under such a name stays reachable.
+fn check_new_name(writing: &Writing<'_>, name: &EnvironmentName) -> Result<(), ApiError> {
+    let is_blank = |letter: char| letter.is_whitespace() || matches!(letter, '\u{200b}' | '\u{2060}' | '\u{feff}');
+    if name.as_str() != name.as_str().trim_matches(is_blank)
+        && writing.ledger.ledger().environment(&writing.tenant, name)?.is_none()
+    {
+        return Err(invalid("name", "must not begin or end with white space"));
+    }
+    Ok(())
+}
+
 /// Pages link to it, so other schemes are refused.
 fn url(text: &str) -> Result<EnvironmentUrl, ApiError> {
     let is_web = |scheme: &str| scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("http");
@@ -184,19 +203,29 @@ async fn target(writing: &Writing<'_>, put: v1::PutEnvironment) -> Result<Target
         (Some(id), None, None) => Ok(Target::Package(id.parse().map_err(|rule| invalid("package_id", rule))?)),
         (None, Some(digest), None) => {
             let digest: Digest = digest.parse().map_err(|rule| invalid("manifest_digest", rule))?;
-            // The package may have been pushed a moment ago in another region.
-            writing.ledger.catch_up_with_latest().await?;
-            let id = writing.ledger.ledger().package_by_manifest(&writing.tenant, &digest)?;
-            Ok(Target::Package(id.ok_or(Refusal::NoSuchPackage)?))
+            Ok(Target::Package(package_with(writing, &digest).await?.ok_or(Refusal::NoSuchPackage)?))
         }
         (None, None, Some(commit)) => {
+            // A digest without its prefix looks like a commit of a repository that uses SHA-256.
+            if let Some(named) = CommitRef::parse(&commit)
+                && let Ok(digest) = format!("blake3:{}", named.digits()).parse()
+                && let Some(id) = package_with(writing, &digest).await?
+            {
+                return Ok(Target::Package(id));
+            }
             let rule = "must be 7 or more hex digits of a commit, alone or as in acme/web@4f1c2e9";
-            let commit = Subject::parse(commit).map_err(|rule| invalid("commit", rule))?;
+            let commit = Subject::parse(commit.trim()).map_err(|rule| invalid("commit", rule))?;
             CommitRef::parse(commit.as_str()).ok_or_else(|| invalid("commit", rule))?;
             Ok(Target::Commit(commit))
         }
         _ => Err(ApiError::new(Kind::InvalidField, "give exactly one of package_id, manifest_digest and commit")),
     }
+}
+
+async fn package_with(writing: &Writing<'_>, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {
+    // The package may have been pushed a moment ago in another region.
+    writing.ledger.catch_up_with_latest().await?;
+    Ok(writing.ledger.ledger().package_by_manifest(&writing.tenant, manifest)?)
 }
 
 /// The environment as an event has left it, so that a retry gets the first answer.
@@ -208,18 +237,18 @@ fn deployed_by(writing: &Writing<'_>, event: Sequence) -> Result<Environment, Le
     }
 }
 
-fn shown(environment: &Environment) -> v1::Environment {
+fn shown(environment: &Environment, epochs: &Epochs) -> v1::Environment {
     v1::Environment {
         name: environment.name.to_string(),
-        current: deployment(&environment.current),
+        current: deployment(&environment.current, epochs),
         retained_package_ids: environment.retained.iter().map(ToString::to_string).collect(),
     }
 }
 
-fn deployment(deployment: &Deployment) -> v1::Deployment {
+fn deployment(deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
     let package = deployment.package.as_ref();
     v1::Deployment {
-        version: deployment.version().number(),
+        version: deployment.version_in(epochs).number(),
         package_id: package.map(|package| package.id.to_string()),
         package_name: package.map(|package| package.name.to_string()),
         manifest_digest: package.map(|package| package.manifest_digest.to_string()),

@@ -3,8 +3,8 @@
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::request::Parts;
+use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
-use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
@@ -72,7 +72,7 @@ pub(super) async fn list_packages(State(app): State<App>, request: Request) -> R
         return expiring(&reading, &query, before);
     }
     let facets = if filters.is_empty() { vec![Facet::all()] } else { filters };
-    let before = page::page(&query, List::Packages, |event| event.parse().ok().map(Sequence::new))?;
+    let before = page::event(&query, List::Packages, &reading.epochs()?)?;
     let limit = page::limit(&query)?;
     let read = if search.is_empty() { limit } else { SEARCHED_MAX };
     let mut page = reading.ledger.ledger().packages(&reading.tenant, &facets, before, read)?;
@@ -81,9 +81,10 @@ pub(super) async fn list_packages(State(app): State<App>, request: Request) -> R
         page.packages.truncate(limit);
         page.next = page.packages.last().map(|last| last.created_by);
     }
+    let epochs = reading.epochs()?;
     Ok(reading.answer(&v1::PackagePage {
         items: page.packages.iter().map(shown).collect(),
-        next: page.next.map(|event| page::encode(List::Packages, &event.to_string())),
+        next: page.next.map(|event| page::encode_event(List::Packages, event, &epochs)),
     }))
 }
 

@@ -110,7 +110,8 @@ impl From<QueueError> for ApiError {
             QueueError::Ledger(error) => error.into(),
             QueueError::Log(error) => error.into(),
             QueueError::BranchNotFound(_) => Self::new(Kind::BranchNotFound, detail),
-            QueueError::Source(_) | QueueError::StillFetching => {
+            QueueError::OutputMisplaced => invalid("output_offset", detail),
+            QueueError::Source(_) | QueueError::StillFetching | QueueError::ForeignCommit { .. } => {
                 Self::new(Kind::SourceUnavailable, detail).retry_after(SOURCE_RETRY)
             }
         }

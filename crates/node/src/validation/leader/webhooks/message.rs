@@ -1,8 +1,8 @@
 //! The JSON of a webhook event, in Stovepipe's envelope.
 
 use bytes::Bytes;
-use plimsoll_domain::ledger::Rows as _;
 use plimsoll_domain::ledger::validation::{Colour, CommitId, Event, LinePosition, Notice};
+use plimsoll_domain::ledger::{Rows as _, epochs};
 use plimsoll_store::ledger::LedgerError;
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ const VERSION: u32 = 0;
 const COMMITS_MAX: usize = 100;
 
 pub(super) struct Message {
-    /// It depends only on the request and the type, so a repeat has the same one.
+    /// It depends only on the request, the type and the epoch, so a repeat has the same one.
     pub(super) id: String,
     pub(super) kind: &'static str,
     pub(super) body: Bytes,
@@ -61,6 +61,11 @@ impl Message {
         }
         // The subject has the tenant, because two tenants may have queues of the same name.
         let id = format!("{SOURCE}/{kind}/{}/{request_id}/{VERSION}", queue.tenant);
+        // A request that was being built at the time of a backup ends a second time after the restore, perhaps in another way.
+        let id = match epochs(state.tenant)?.floor_at(event.queue.changed_by) {
+            0 => id,
+            floor => format!("{id}/{floor}"),
+        };
         let body = json!({
             "id": id,
             "source": SOURCE,

@@ -4,6 +4,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
+use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
@@ -142,17 +143,16 @@ fn head_of(queue: Queue) -> Result<CommitId, ApiError> {
 
 /// The commit that a client names by its id, a URI, or its first digits.
 fn resolve(reading: &Reading<'_>, queue: &QueueHandle, field: &str, text: &str) -> Result<CommitId, ApiError> {
+    let rule = "must be a commit id, 7 or more of its first digits, or a URI that ends in /<commit id>";
     if let Ok(commit) = CommitId::parse(text) {
         return Ok(commit);
     }
-    if !(7..64).contains(&text.len()) || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(invalid(
-            field,
-            "must be a commit id, 7 or more of its first digits, or a URI that ends in /<commit id>",
-        ));
+    let named = CommitRef::parse(text).ok_or_else(|| invalid(field, rule))?;
+    let digits = named.digits();
+    if let Ok(commit) = CommitId::parse(digits) {
+        return Ok(commit);
     }
-    let digits = text.to_ascii_lowercase();
-    match &reading.ledger.ledger().commits_by_prefix(&reading.tenant, &queue.settings.name, &digits, 2)?[..] {
+    match &reading.ledger.ledger().commits_by_prefix(&reading.tenant, &queue.settings.name, digits, 2)?[..] {
         [] => Err(reading.not_found(COMMIT_ON_BRANCH)),
         [commit] => Ok(commit.clone()),
         [one, other, ..] => Err(invalid(field, format_args!("is ambiguous: it matches {one} and {other}"))),

@@ -35,15 +35,12 @@ use crate::validation::{logs, views};
 pub(super) async fn list_requests(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let (reading, queue) = begin_read(&app, &head).await?;
     let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let end = queue.state().await?.latest_request.next();
-    let before = page::page(&query, List::Requests, RequestNumber::parse)?.map_or(end, |before| before.min(end));
-    let mut items = Vec::new();
-    for number in (1..before.number()).rev().take(page::limit(&query)?) {
-        let request = queue.read(|state| state.known_request(RequestNumber::new(number))).await?;
-        items.push(views::request(&queue.settings.name, &request));
-    }
-    let next =
-        items.last().filter(|last| last.number > 1).map(|last| page::encode(List::Requests, &last.number.to_string()));
+    let before = page::page(&query, List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
+    let (name, limit) = (&queue.settings.name, page::limit(&query)?);
+    let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
+    let found = found.collect::<Result<Vec<_>, _>>()?;
+    let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));
+    let items = found.iter().take(limit).map(|request| views::request(name, request)).collect();
     tagged(&reading, &head, &v1::ValidationRequestPage { items, next })
 }
 
