@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 use hyper::body::Incoming;
@@ -26,7 +27,21 @@ const NOTES: [&str; 2] = ["ledger", "removed-up-to"];
 /// The key that the server knows, as the setting `bucket_key` has it.
 pub const KEY: &str = "tests:known-to-all";
 
-async fn answer(service: S3Service, request: Request<Incoming>) -> Result<Response<Body>, HttpError> {
+/// Gives the status and the text of an error for a request that the server is to refuse.
+type Rule = Box<dyn Fn(&Request<Incoming>) -> Option<(u16, &'static str)> + Send>;
+
+async fn answer(
+    service: S3Service,
+    rule: Arc<Mutex<Rule>>,
+    request: Request<Incoming>,
+) -> Result<Response<Body>, HttpError> {
+    let refusal = rule.lock().expect("no rule panics")(&request);
+    if let Some((status, code)) = refusal {
+        // A client that is still sending would see a reset, and not the answer.
+        let _ = Body::from(request.into_body()).store_all_limited(usize::MAX).await;
+        let body = Body::from(format!("<Error><Code>{code}</Code></Error>"));
+        return Ok(Response::builder().status(status).body(body).expect("the status is valid"));
+    }
     if request.method() == Method::POST && request.uri().query() == Some("delete") {
         let answer = Response::builder().status(StatusCode::NOT_IMPLEMENTED).body(Body::empty());
         return Ok(answer.expect("it has no headers"));
@@ -35,8 +50,8 @@ async fn answer(service: S3Service, request: Request<Incoming>) -> Result<Respon
 }
 
 /// See the module. It stops when this is dropped.
-#[derive(Debug)]
 pub struct Bucket {
+    rule: Arc<Mutex<Rule>>,
     folder: PathBuf,
     address: SocketAddr,
     _stop: oneshot::Sender<()>,
@@ -67,6 +82,8 @@ impl Bucket {
         listener.set_nonblocking(true).expect("a socket can be asked not to block");
         let address = listener.local_addr().expect("it has an address");
         let (stop, mut stopped) = oneshot::channel::<()>();
+        let rule: Arc<Mutex<Rule>> = Arc::new(Mutex::new(Box::new(|_| None)));
+        let served_rule = Arc::clone(&rule);
         thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime can be made");
             runtime.block_on(async move {
@@ -76,15 +93,23 @@ impl Bucket {
                         biased;
                         _ = &mut stopped => return,
                         Ok((stream, _)) = listener.accept() => {
-                            let service = service.clone();
-                            let answer = service_fn(move |request| answer(service.clone(), request));
+                            let (service, rule) = (service.clone(), Arc::clone(&served_rule));
+                            let answer = service_fn(move |request| answer(service.clone(), Arc::clone(&rule), request));
                             tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), answer));
                         }
                     }
                 }
             });
         });
-        Self { folder: folder.join(BUCKET), address, _stop: stop }
+        Self { rule, folder: folder.join(BUCKET), address, _stop: stop }
+    }
+
+    /// From now on, refuses the requests for which `rule` gives a status and the code of an error.
+    ///
+    /// # Panics
+    /// If an earlier rule has panicked.
+    pub fn refuse(&self, rule: impl Fn(&Request<Incoming>) -> Option<(u16, &'static str)> + Send + 'static) {
+        *self.rule.lock().expect("no rule panics") = Box::new(rule);
     }
 
     /// Where it listens.

@@ -1,5 +1,8 @@
 //! Backups of running nodes, and what is restored from them.
 
+mod destinations;
+mod outside;
+
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
@@ -151,9 +154,6 @@ fn later_backups_write_only_what_is_new_and_remove_what_no_kept_one_has() {
     assert_eq!(backup(&node)["written_bytes"], 0);
 
     assert_eq!(node.send("DELETE", &format!("/packages/{secret}"), &[], &[]).status, 204);
-    until("its files are dropped", || {
-        node.send("GET", "/events?limit=1000", &[("accept", "application/json")], &[]).text.contains("files.dropped")
-    });
     let (third, before) = (backup(&node), contents(&node));
     assert!(third["written_bytes"].as_u64() < Some(64 << 10) && has_secret(), "{third}");
     node.post(&transition("spec", "later", "merged", &[]));
@@ -207,17 +207,23 @@ fn any_flipped_bit_is_found_leaves_no_store_and_is_repaired_by_a_full_backup() {
 }
 
 #[test]
-fn a_file_that_no_node_has_fails_the_backup_and_the_rest_is_saved() {
+fn a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out() {
     let (node, folder) = filled_node(1_000);
-    let (file, before) = (folder.path().join("backup.tar"), contents(&node));
-    succeeds(&operate(&node.url, &["backup", text(&file)]));
+    let ([file, backups, first], before) =
+        (["backup.tar", "backups", "first.tar"].map(|name| folder.path().join(name)), contents(&node));
+    [&file, &backups].into_iter().for_each(|destination| succeeds(&operate(&node.url, &["backup", text(destination)])));
     let hash = plimsoll_domain::ledger::Digest::of(b"Hello").to_string().replace("blake3:", "");
     fs::remove_file(folder.path().join(format!("data/blobs/tenant-acme/{}/{hash}", &hash[..2]))).unwrap();
-    let failed = operate(&node.url, &["backup", text(&file)]);
-    assert!(failed.code != 0 && failed.remarks.contains(hash.as_str()), "{failed:?}");
-    let rest = restored(&folder.path().join("backup.incomplete.tar"), &folder.path().join("rest"), &[]);
+    for (destination, copy) in [(&file, "of-file"), (&backups, "of-folder")] {
+        let saved = operate(&node.url, &["backup", text(destination), "--full", "--keep", "1"]);
+        succeeds(&saved);
+        assert_eq!(contents(&restored(destination, &folder.path().join(copy), &[])), before);
+    }
+
+    let failed = operate(&node.url, &["backup", text(&first)]);
+    assert!(failed.code != 0 && failed.remarks.contains(hash.as_str()) && !first.exists(), "{failed:?}");
+    let rest = restored(&folder.path().join("first.incomplete.tar"), &folder.path().join("rest"), &[]);
     assert_eq!(rest.get("/directives/login").status, 200);
-    assert_eq!(contents(&restored(&file, &folder.path().join("copy"), &[])), before);
 }
 
 #[test]
@@ -268,10 +274,12 @@ fn a_full_disk_fails_a_backup_or_a_restore_and_spoils_nothing() {
     let large: Vec<u8> = (0..=250).cycle().take(LARGE_BYTES).collect();
     push(&node, folder.path(), "later", &[("large", &large)]);
 
+    let stored = objects(&backups).len();
     leave_little_room();
     for (destination, copy) in [(&backups, "of-folder"), (&file, "of-file")] {
         let failed = back_up(destination);
         assert!(failed.code != 0 && failed.remarks.contains("No space left"), "{failed:?}");
+        assert_eq!(objects(&backups).len(), stored, "what the run has written is removed");
         assert_eq!(contents(&restored(destination, &folder.path().join(copy), &[])), before);
     }
     disk.make_room();

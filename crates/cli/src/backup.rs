@@ -1,13 +1,19 @@
 //! `plimsoll backup` and `plimsoll restore`. The format is that of `plimsoll_wire::backup`.
 //!
 //! - `storage` keeps named bytes in a `folder`, an `archive` or a `bucket`; `repository` keeps objects and manifests there.
-//! - `saving` reads a node into a repository, and `restoring` a repository into a data directory.
+//! - `saving` reads a node into a repository by `copying`, and `restoring` a repository into a data directory.
+//! - `earlier` has the backups that a new one finds there, `pruning` removes what is no longer kept, and `lease` keeps two runs apart.
 //! - `comparison` tells what a node has that a backup lacks.
 
 mod archive;
 mod bucket;
 mod comparison;
+mod copying;
+mod earlier;
 mod folder;
+mod lease;
+mod listed;
+mod pruning;
 mod repository;
 mod restoring;
 mod saving;
@@ -37,6 +43,7 @@ pub(crate) struct BackupArguments {
     #[arg(long, value_name = "COUNT", default_value = "7")]
     keep: NonZeroUsize,
     /// Write everything again, also what the previous backup has. This repairs damage that `restore --check` has found.
+    /// It also backs up to a destination where no earlier backup can be read.
     #[arg(long)]
     full: bool,
 }
@@ -65,9 +72,12 @@ pub(crate) struct RestoreArguments {
     /// Ask these nodes what they have that the backup lacks. The API token needs the scope backup.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     compare: Vec<String>,
-    /// Leave out the files of packages that cannot be read from the backup, instead of failing.
+    /// Leave out the files of packages that are damaged or missing in the backup, instead of failing.
     #[arg(long, conflicts_with_all = ["list", "check"])]
     skip_damaged_files: bool,
+    /// Restore for a drill. A node on that directory runs alone, and has no effect outside: no push, webhook, build or upload.
+    #[arg(long, conflicts_with_all = ["list", "check"])]
+    drill: bool,
     /// Succeed without a change if the data directory has data, as an init container needs it.
     #[arg(long)]
     if_empty: bool,
@@ -80,8 +90,18 @@ pub(crate) fn backup(arguments: &BackupArguments, global: &Global, printer: &mut
 }
 
 pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
-    let RestoreArguments { source, data_dir, engine, backup, list, check, compare, skip_damaged_files, if_empty } =
-        arguments;
+    let RestoreArguments {
+        source,
+        data_dir,
+        engine,
+        backup,
+        list,
+        check,
+        compare,
+        skip_damaged_files,
+        drill,
+        if_empty,
+    } = arguments;
     if *list {
         return run(restoring::list(source, printer));
     }
@@ -95,7 +115,9 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
         if *check {
             chosen.check(printer).await
         } else {
-            chosen.restore(data_dir, *engine, *skip_damaged_files, printer).await
+            let target =
+                restoring::Target { data_dir, engine: *engine, skips_damaged: *skip_damaged_files, is_drill: *drill };
+            chosen.restore(target, printer).await
         }
     })
 }

@@ -13,7 +13,7 @@ use http_body::{Body, Frame};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::client::{
     ClientOptions, HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpResponseBody, HttpService,
@@ -134,13 +134,14 @@ impl BucketOptions {
     /// # Errors
     /// What is wrong with it, or with the authorities of this machine.
     pub fn open(&self, connector: Arc<dyn Connector>) -> Result<Option<Arc<dyn ObjectStore>>, String> {
-        self.open_with(connector, NODE_RETRIES_MAX)
+        self.open_with(connector, NODE_RETRIES_MAX, None)
     }
 
     fn open_with(
         &self,
         connector: Arc<dyn Connector>,
         max_retries: usize,
+        checksum: Option<Checksum>,
     ) -> Result<Option<Arc<dyn ObjectStore>>, String> {
         let (Some(address), Some((id, secret))) = (&self.address, &self.key) else { return Ok(None) };
         let is_https = address.server.starts_with("https:");
@@ -161,6 +162,9 @@ impl BucketOptions {
         if let Some(token) = token {
             storage = storage.with_token(token);
         }
+        if let Some(checksum) = checksum {
+            storage = storage.with_checksum_algorithm(checksum);
+        }
         Ok(Some(Arc::new(storage.build().map_err(|error| error.to_string())?)))
     }
 }
@@ -171,11 +175,35 @@ impl BucketOptions {
 /// # Errors
 /// What is wrong with an argument, or with the authorities of this machine.
 pub fn open_bucket(address: &str, region: &str, key: &str) -> Result<(Arc<dyn ObjectStore>, Path), String> {
+    open_for_backups(address, region, key, None)
+}
+
+/// Like [`open_bucket`], with a SHA-256 checksum in each upload, as a bucket with Object Lock requires.
+///
+/// # Errors
+/// Like [`open_bucket`].
+pub fn open_bucket_with_checksums(
+    address: &str,
+    region: &str,
+    key: &str,
+) -> Result<(Arc<dyn ObjectStore>, Path), String> {
+    open_for_backups(address, region, key, Some(Checksum::SHA256))
+}
+
+fn open_for_backups(
+    address: &str,
+    region: &str,
+    key: &str,
+    checksum: Option<Checksum>,
+) -> Result<(Arc<dyn ObjectStore>, Path), String> {
     let mut options = BucketOptions::default();
     options.set_address(address).map_err(|rule| format!("the address {rule}"))?;
     options.set_region(region).map_err(|rule| format!("the region {rule}"))?;
     options.set_key(key).map_err(|rule| format!("the key {rule}"))?;
-    Ok((options.open_with(Arc::new(Tcp), BACKUP_RETRIES_MAX)?.ok_or("the address is empty")?, options.folder()))
+    Ok((
+        options.open_with(Arc::new(Tcp), BACKUP_RETRIES_MAX, checksum)?.ok_or("the address is empty")?,
+        options.folder(),
+    ))
 }
 
 /// The secret of a key, and the session token after it. A secret may have colons, too.

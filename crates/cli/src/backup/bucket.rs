@@ -1,5 +1,6 @@
 //! Backups in a bucket of S3, or of a compatible server. The variables are those of the command line of AWS.
 
+use std::cell::Cell;
 use std::env;
 use std::sync::Arc;
 
@@ -8,12 +9,16 @@ use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
-use plimsoll_node::shared_storage::open_bucket;
+use plimsoll_node::shared_storage::{open_bucket, open_bucket_with_checksums};
 
+use super::listed::Listed;
 use crate::failure::Failure;
 
 pub(super) struct Bucket {
     store: Arc<dyn ObjectStore>,
+    /// The same, with a checksum in each upload. Object Lock requires that, and some servers refuse it.
+    with_checksums: Arc<dyn ObjectStore>,
+    needs_checksums: Cell<bool>,
     folder: Path,
 }
 
@@ -32,25 +37,38 @@ impl Bucket {
             variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION")).unwrap_or_else(|| "us-east-1".to_owned());
         let server = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
         let server = server.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
-        let (store, folder) = open_bucket(&format!("{}/{name}", server.trim_end_matches('/')), &region, &key)
-            .map_err(|rule| refused(&rule))?;
-        Ok(Self { store, folder })
+        let address = format!("{}/{name}", server.trim_end_matches('/'));
+        let (store, folder) = open_bucket(&address, &region, &key).map_err(|rule| refused(&rule))?;
+        let (with_checksums, _) = open_bucket_with_checksums(&address, &region, &key).map_err(|rule| refused(&rule))?;
+        Ok(Self { store, with_checksums, needs_checksums: Cell::new(false), folder })
     }
 
-    pub(super) async fn list(&self, folder: &str) -> Result<Vec<String>> {
-        let names = self
-            .store
-            .list(Some(&self.path(folder)))
-            .map_ok(|object| object.location.filename().unwrap_or_default().to_owned());
-        names.try_collect().await.map_err(shortened)
+    pub(super) async fn list(&self, folder: &str) -> Result<Vec<Listed>> {
+        let files = self.store.list(Some(&self.path(folder))).map_ok(|object| Listed {
+            name: object.location.filename().unwrap_or_default().to_owned(),
+            bytes: object.size,
+            written_at: object.last_modified.timestamp(),
+        });
+        files.try_collect().await.map_err(shortened)
     }
 
-    pub(super) async fn get(&self, name: &str) -> Result<Bytes> {
-        self.store.get(&self.path(name)).await.map_err(shortened)?.bytes().await.map_err(shortened)
+    pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>> {
+        match self.store.get(&self.path(name)).await {
+            // A bucket or a gateway that is gone answers 404 too.
+            Err(error @ object_store::Error::NotFound { .. }) if error.to_string().contains("NoSuchKey") => Ok(None),
+            found => found.map_err(shortened)?.bytes().await.map(Some).map_err(shortened),
+        }
     }
 
     pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<()> {
-        self.store.put(&self.path(name), bytes.into()).await.map(drop).map_err(shortened)
+        let path = self.path(name);
+        if !self.needs_checksums.get() {
+            match self.store.put(&path, bytes.clone().into()).await {
+                Err(error) if asks_for_checksum(&error) => self.needs_checksums.set(true),
+                written => return written.map(drop).map_err(shortened),
+            }
+        }
+        self.with_checksums.put(&path, bytes.into()).await.map(drop).map_err(shortened)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<()> {
@@ -60,6 +78,12 @@ impl Bucket {
     fn path(&self, name: &str) -> Path {
         self.folder.parts().chain(name.split('/').map(Into::into)).collect()
     }
+}
+
+/// Servers name one of the two headers that they would accept.
+fn asks_for_checksum(error: &object_store::Error) -> bool {
+    let text = error.to_string().to_ascii_lowercase();
+    text.contains("content-md5") || text.contains("x-amz-checksum")
 }
 
 /// The library repeats the server's XML in each of an error's causes. Its code and message are what helps.

@@ -2,7 +2,8 @@
 //!
 //! A manifest is written after its objects and deleted before them, so every backup that is listed is whole.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use bytes::Bytes;
@@ -10,6 +11,8 @@ use plimsoll_client::Digest;
 use plimsoll_client::wire::backup::{FORMAT, Manifest, SavedFile};
 use plimsoll_client::wire::http::v1::BackupPoint;
 
+use super::folder::is_partial;
+use super::listed::Listed;
 use super::storage::Storage;
 
 const MANIFESTS: &str = "backups";
@@ -18,26 +21,49 @@ const OBJECTS: &str = "objects";
 /// How many objects are in flight. Each has a few megabytes at most.
 pub(super) const OBJECTS_AT_ONCE: usize = 8;
 
+/// How many digits of its hash end the name of a backup.
+const NAME_DIGITS: usize = 12;
+
+/// The storage works, and a file in it is damaged or missing. Any other error may be an outage.
+#[derive(Debug)]
+pub(super) struct Lost(String);
+
+impl fmt::Display for Lost {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Lost {}
+
 pub(super) struct Repository(pub(super) Storage);
 
 impl Repository {
-    /// The names of the backups, oldest first.
+    /// The names of the backups, oldest first. A copy such as `NAME (1).json` is none.
     pub(super) async fn names(&self) -> Result<Vec<String>> {
         let files = self.0.list(MANIFESTS).await?;
-        let is_ours = |name: &&str| name.starts_with(|first: char| first.is_ascii_digit());
+        let is_hash = |text: &str| text.len() == NAME_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_ours = |name: &&str| {
+            name.starts_with(|first: char| first.is_ascii_digit())
+                && name.split_once("Z-").is_some_and(|(_, hash)| is_hash(hash))
+        };
         let names: BTreeSet<&str> =
-            files.iter().filter_map(|file| file.strip_suffix(".json")).filter(is_ours).collect();
+            files.iter().filter_map(|file| file.name.strip_suffix(".json")).filter(is_ours).collect();
         Ok(names.into_iter().map(str::to_owned).collect())
     }
 
     pub(super) async fn manifest(&self, name: &str) -> Result<Manifest> {
-        let bytes = self.0.get(&format!("{MANIFESTS}/{name}.json")).await?;
-        let damaged = || format!("the manifest of the backup {name} is damaged");
+        let bytes = self.read(&format!("{MANIFESTS}/{name}.json")).await?;
+        let damaged = || Lost(format!("the manifest of the backup {name} is damaged"));
         let value: serde_json::Value = serde_json::from_slice(&bytes).with_context(damaged)?;
         ensure!(value["format"].as_u64() <= Some(FORMAT.into()), "the backup {name} is of a newer version of plimsoll");
         let manifest: Manifest = serde_json::from_value(value).with_context(damaged)?;
         ensure!(name == name_of(&manifest.point, &bytes), damaged());
         Ok(manifest)
+    }
+
+    async fn read(&self, path: &str) -> Result<Bytes> {
+        Ok(self.0.get(path).await?.ok_or_else(|| Lost(format!("{path} is missing")))?)
     }
 
     /// Returns the name of the backup.
@@ -54,14 +80,25 @@ impl Repository {
     }
 
     /// The objects that are stored. Other files are left alone.
-    pub(super) async fn objects(&self) -> Result<BTreeSet<Digest>> {
-        Ok(self.0.list(OBJECTS).await?.iter().filter_map(|hash| format!("blake3:{hash}").parse().ok()).collect())
+    pub(super) async fn objects(&self) -> Result<BTreeMap<Digest, Listed>> {
+        let files = self.0.list(OBJECTS).await?.into_iter();
+        Ok(files.filter_map(|file| Some((format!("blake3:{}", file.name).parse().ok()?, file))).collect())
+    }
+
+    /// Removes the files that a killed backup was writing.
+    pub(super) async fn delete_partial_files(&self) -> Result<()> {
+        for folder in [MANIFESTS, OBJECTS] {
+            for file in self.0.list(folder).await?.iter().filter(|file| is_partial(&file.name)) {
+                self.0.delete(&format!("{folder}/{}", file.name)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Reads an object, and checks its hash.
     pub(super) async fn object(&self, digest: &Digest) -> Result<Bytes> {
-        let bytes = self.0.get(&path_of(digest)).await?;
-        ensure!(Digest::of(&bytes) == *digest, "{} is damaged", path_of(digest));
+        let bytes = self.read(&path_of(digest)).await?;
+        ensure!(Digest::of(&bytes) == *digest, Lost(format!("{} is damaged", path_of(digest))));
         Ok(bytes)
     }
 
@@ -94,6 +131,11 @@ impl Repository {
     }
 }
 
+/// Whether the backup has all files of its packages.
+pub(super) fn is_complete(manifest: &Manifest) -> bool {
+    manifest.tenants.iter().all(|tenant| tenant.missing_files.is_empty())
+}
+
 pub(super) fn digest(name: &str) -> Result<Digest> {
     name.parse().map_err(|_| anyhow!("{name:?} is not the name of an object"))
 }
@@ -101,7 +143,7 @@ pub(super) fn digest(name: &str) -> Result<Digest> {
 /// `20261225T220500.123Z-<hash>`: it sorts by time, and finds damage in the manifest.
 fn name_of(point: &BackupPoint, manifest: &[u8]) -> String {
     let time: String = point.time.chars().take(23).filter(|character| !matches!(character, '-' | ':' | '/')).collect();
-    format!("{time}Z-{:.12}", blake3::hash(manifest).to_hex())
+    format!("{time}Z-{:.NAME_DIGITS$}", blake3::hash(manifest).to_hex())
 }
 
 fn path_of(digest: &Digest) -> String {

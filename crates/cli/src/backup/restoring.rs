@@ -10,7 +10,7 @@ use plimsoll_node::EngineKind;
 use plimsoll_node::restore::{Restore, RestoreError};
 use serde_json::{Value, json};
 
-use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
+use super::repository::{Lost, OBJECTS_AT_ONCE, Repository, digest, is_complete};
 use super::storage::{Location, Storage};
 use crate::failure::Failure;
 use crate::own_files;
@@ -32,22 +32,32 @@ pub(super) async fn list(source: &Location, printer: &mut Printer) -> Result<(),
 
 /// One backup of a repository.
 pub(super) struct Backup {
+    source: Location,
     repository: Repository,
     name: String,
     manifest: Manifest,
+}
+
+/// Where and how a backup is restored.
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub(super) data_dir: &'a Path,
+    pub(super) engine: Option<EngineKind>,
+    pub(super) skips_damaged: bool,
+    pub(super) is_drill: bool,
 }
 
 impl Backup {
     /// The backup whose name begins with `wanted`, or else the newest.
     pub(super) async fn open(source: &Location, wanted: Option<&str>) -> Result<Self, Failure> {
         let repository = Repository(Storage::open(source)?);
-        let name =
-            names(&repository, source).await?.into_iter().rfind(|name| name.starts_with(wanted.unwrap_or_default()));
+        let wanted = wanted.unwrap_or_default().trim().trim_end_matches(".json");
+        let name = names(&repository, source).await?.into_iter().rfind(|name| name.starts_with(wanted));
         let name = name.ok_or_else(|| Failure::Missing {
             detail: format!("{source} has no such backup: --list shows those that it has"),
         })?;
         let manifest = repository.manifest(&name).await.context("choose another backup with --list and --backup")?;
-        Ok(Self { repository, name, manifest })
+        Ok(Self { source: source.clone(), repository, name, manifest })
     }
 
     pub(super) const fn point(&self) -> &BackupPoint {
@@ -60,6 +70,9 @@ impl Backup {
         let reads =
             stream::iter(&objects).map(|object| self.repository.object(object)).buffer_unordered(OBJECTS_AT_ONCE);
         let errors: Vec<_> = reads.filter_map(async |read| read.err()).collect().await;
+        if let Some(outage) = errors.iter().find(|error| !error.is::<Lost>()) {
+            return Err(anyhow!("cannot check {}: {outage:#}", self.name).into());
+        }
         if let Some(first) = errors.first() {
             let lost = format!("{} of the {} objects of {} are lost", errors.len(), objects.len(), self.name);
             return Err(anyhow!(
@@ -67,29 +80,38 @@ impl Backup {
             )
             .into());
         }
-        self.print("checked", printer)
+        self.print("checked", printer).await
     }
 
-    pub(super) async fn restore(
-        &self,
-        data_dir: &Path,
-        engine: Option<EngineKind>,
-        skips_damaged: bool,
-        printer: &mut Printer,
-    ) -> Result<(), Failure> {
+    pub(super) async fn restore(&self, target: Target<'_>, printer: &mut Printer) -> Result<(), Failure> {
+        let Target { data_dir, engine, skips_damaged, is_drill } = target;
+        if let Location::Folder(source) | Location::Archive(source) = &self.source
+            && plimsoll_node::restore::would_replace(data_dir, source)
+        {
+            let detail =
+                format!("{} is in a folder that the restore needs: move it out of {}", self.source, data_dir.display());
+            return Err(Failure::Refused { detail });
+        }
         own_files::keep(data_dir);
-        let restore = Restore::begin(data_dir, engine).map_err(|error| match error {
+        let mut restore = Restore::begin(data_dir, engine).map_err(|error| match error {
             RestoreError::NotEmpty(_) => Failure::Refused { detail: error.to_string() },
             error => Failure::Config { detail: format!("cannot restore into {}: {error}", data_dir.display()) },
         })?;
+        if is_drill {
+            restore.make_drill();
+        }
         let skipped =
             self.fill(restore, skips_damaged).await.with_context(|| format!("cannot restore {}", self.name))?;
         for file in skipped {
             printer.remark(format!("the file {file} is damaged in the backup, and was left out"));
         }
-        self.print("restored", printer)?;
+        self.print("restored", printer).await?;
         printer.remark(format!("changes after {:.19}Z are not in it", self.point().time));
-        printer.remark("start a node on the data directory: it begins a new cluster, which the others join with empty data directories");
+        printer.remark(if is_drill {
+            "start a node on the data directory: it runs alone, and does not push, post webhooks, build or use a bucket"
+        } else {
+            "start a node on the data directory: it begins a new cluster, which the others join with empty data directories"
+        });
         Ok(())
     }
 
@@ -128,6 +150,7 @@ impl Backup {
         for piece in &saved.pieces {
             match self.repository.object(&digest(piece)?).await {
                 Ok(piece) => file.write(&piece)?,
+                Err(error) if !error.is::<Lost>() => return Err(error),
                 Err(_) if skips_damaged => return Ok(Some(saved.digest.clone())),
                 Err(error) => {
                     bail!("{error:#}. It is part of a package's file: --skip-damaged-files restores the rest")
@@ -146,21 +169,39 @@ impl Backup {
         stream::iter(names).map(async |name| self.repository.object(&digest(name)?).await).buffered(OBJECTS_AT_ONCE)
     }
 
-    fn print(&self, done: &str, printer: &mut Printer) -> Result<(), Failure> {
+    async fn print(&self, done: &str, printer: &mut Printer) -> Result<(), Failure> {
         for file in self.manifest.tenants.iter().flat_map(|tenant| &tenant.missing_files) {
             printer.remark(format!("the backup lacks the file {file}, which no node could supply"));
         }
+        if let Some(complete) = self.complete_predecessor().await {
+            printer.remark(format!("the older backup {complete} lacks no file: --backup chooses it"));
+        }
         let (value, text) = describe(&self.name, &self.manifest);
         printer.answer(&value, || format!("{done} {text}"))
+    }
+
+    /// The newest complete backup before this one, if this one is incomplete.
+    async fn complete_predecessor(&self) -> Option<String> {
+        if is_complete(&self.manifest) {
+            return None;
+        }
+        for name in self.repository.names().await.ok()?.into_iter().rev().filter(|name| *name < self.name) {
+            if self.repository.manifest(&name).await.is_ok_and(|manifest| is_complete(&manifest)) {
+                return Some(name);
+            }
+        }
+        None
     }
 }
 
 async fn names(repository: &Repository, source: &Location) -> Result<Vec<String>, Failure> {
     let names = repository.names().await.with_context(|| format!("cannot read {source}"))?;
     if names.is_empty() {
-        return Err(Failure::Missing {
-            detail: format!("{source} has no complete backup: none has finished there, or the file is truncated"),
-        });
+        let cause = match source {
+            Location::Archive(_) => "it is another kind of archive, or it is truncated",
+            _ => "none has finished there, or it is not the folder that has `backups` and `objects`",
+        };
+        return Err(Failure::Missing { detail: format!("{source} has no complete backup: {cause}") });
     }
     Ok(names)
 }

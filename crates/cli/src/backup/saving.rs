@@ -1,25 +1,28 @@
-//! Reads a running node into a repository, and removes the backups that are no longer kept.
+//! One run of `plimsoll backup`: takes the destination, checks the node against the earlier backups, copies it, and prunes.
 
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::future::OptionFuture;
 use indicatif::HumanBytes;
-use plimsoll_client::wire::backup::{FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant};
-use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
-use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Digest, Error, RetryPolicy};
+use plimsoll_client::wire::backup::Manifest;
+use plimsoll_client::wire::http::v1::BackupPoint;
+use plimsoll_client::{Client, RetryPolicy};
 use serde_json::json;
+use tokio::time::timeout;
 
-use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
+use super::archive::incomplete_path;
+use super::copying::Saver;
+use super::earlier::{Earlier, Reusable};
+use super::lease::Lease;
+use super::pruning::{collect_garbage, remove_old_backups};
+use super::repository::{Lost, Repository, is_complete};
 use super::storage::{Location, Storage};
 use crate::arguments::Global;
 use crate::failure::Failure;
 use crate::printer::Printer;
+use crate::serve::Signals;
 
 /// A backup outlasts a restart of its node.
 const RETRY: RetryPolicy = RetryPolicy {
@@ -29,19 +32,23 @@ const RETRY: RetryPolicy = RetryPolicy {
     attempts_max: const { NonZeroU32::new(9).expect("nine is not zero") },
 };
 
-/// How often a backup takes a new point because files were removed meanwhile. Each pass copies only what is new.
-const PASSES_MAX: usize = 10;
-
-/// With more files than this that the node cannot supply, the backup is given up: the node is probably cut off.
-const MISSING_FILES_MAX: usize = 100;
-
-/// How many files one object lists.
-const LIST_FILES: usize = 10_000;
+/// How long a run that has failed or was stopped tries to remove its objects. The next run removes the rest.
+const CLEANUP_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy)]
 pub(super) struct Options {
     pub(super) keep: NonZeroUsize,
     pub(super) is_full: bool,
+}
+
+/// A backup that is in its repository.
+struct Saved {
+    name: String,
+    manifest: Manifest,
+    files: usize,
+    written_bytes: u64,
+    /// Whether the older backups could be removed.
+    pruned: anyhow::Result<()>,
 }
 
 pub(super) async fn save(
@@ -51,27 +58,120 @@ pub(super) async fn save(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let (client, point) = one_node(global, printer).await?;
-    refuse_lost_data(destination, &point).await?;
     let repository = Repository(Storage::create(destination)?);
     let in_destination = |error: anyhow::Error| error.context(format!("cannot back up to {destination}"));
-    let stored = repository.objects().await.map_err(in_destination)?;
-    let saver = Saver::new(&client, &repository);
-    if !options.is_full
-        && let Err(error) = saver.reuse_previous(&stored).await
-    {
-        printer.remark(format!("everything is written again, as the previous backup cannot be read: {error:#}"));
-    }
-    let manifest = saver.save(&point).await.map_err(|failure| match failure {
+    let lease = match destination {
+        Location::Bucket(_) => {
+            Some(Lease::take(&repository.0).await.map_err(in_destination)?.ok_or_else(|| destination.in_use())?)
+        }
+        Location::Folder(_) | Location::Archive(_) => None,
+    };
+    let run = Run { client: &client, destination, repository: &repository, lease: lease.as_ref(), options };
+    let saved = run.until_stopped(&point, printer).await.map_err(|failure| match failure {
         Failure::Other(error) => Failure::Other(in_destination(error)),
         failure => failure,
     })?;
-    let (written, files) = (saver.written_bytes.get(), saver.files.borrow().len());
-    let name = commit(&repository, &manifest).await.map_err(in_destination)?;
-    let missing: Vec<&String> = manifest.tenants.iter().flat_map(|tenant| &tenant.missing_files).collect();
-    // An incomplete backup must not replace a complete one.
-    let removed =
-        if missing.is_empty() { prune(&repository, &manifest.point, options.keep, &stored).await } else { Ok(()) };
-    repository.0.close(missing.is_empty()).map_err(in_destination)?;
+    repository.0.close(is_complete(&saved.manifest)).map_err(in_destination)?;
+    report(&client, saved, printer).await
+}
+
+/// One run of the command, which has its destination to itself.
+struct Run<'a> {
+    client: &'a Client,
+    destination: &'a Location,
+    repository: &'a Repository,
+    lease: Option<&'a Lease<'a>>,
+    options: Options,
+}
+
+impl Run<'_> {
+    /// After a failure or a signal it removes what it has written.
+    async fn until_stopped(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Saved, Failure> {
+        let mut signals = Signals::new().context("cannot handle signals")?;
+        let heartbeat = OptionFuture::from(self.lease.map(Lease::keep));
+        let saved = tokio::select! {
+            biased;
+            // A backup that keeps the thread busy must still notice a signal.
+            signal = signals.next() => Err(Failure::Other(anyhow!("stopped by {signal}"))),
+            Some(()) = heartbeat => unreachable!("the heartbeat has no end"),
+            saved = Box::pin(self.save(point, printer)) => saved,
+        };
+        let cleanup = async {
+            if matches!(saved, Err(Failure::Other(_) | Failure::Request { .. })) {
+                let _ = self.collect_garbage().await;
+            }
+            OptionFuture::from(self.lease.map(Lease::release)).await;
+        };
+        let _ = timeout(CLEANUP_TIME_MAX, cleanup).await;
+        saved
+    }
+
+    async fn save(&self, point: &BackupPoint, printer: &mut Printer) -> Result<Saved, Failure> {
+        let mut earlier = Vec::from_iter(self.earlier_backups().await?);
+        if let Location::Archive(path) = self.destination {
+            // This run may replace that file, too.
+            earlier.extend(Earlier::open(&Location::Archive(incomplete_path(path))).await.ok().flatten());
+        }
+        for earlier in &earlier {
+            earlier.refuse_lost_data(self.destination, point)?;
+        }
+        // A killed run may have filled the disk. If this fails, it fails again after the backup, and is reported then.
+        let _ = self.collect_garbage().await;
+        let is_incremental = !self.options.is_full && !matches!(self.destination, Location::Archive(_));
+        let mut reusable = Reusable::default();
+        if let Some(earlier) = earlier.first().filter(|_| is_incremental) {
+            match earlier.reusable().await {
+                Ok(found) => reusable = found,
+                Err(error) => printer
+                    .remark(format!("everything is written again, as the previous backup cannot be read: {error:#}")),
+            }
+        }
+        let saver = Saver::new(self.client, self.repository, &earlier, reusable);
+        let manifest = saver.save(point).await?;
+        for file in saver.rescued.borrow().iter() {
+            printer.remark(format!("no node can supply the file {file}, so it was taken from an earlier backup"));
+        }
+        let name = commit(self.repository, &manifest).await?;
+        // An incomplete backup must not replace a complete one.
+        let pruned = if is_complete(&manifest) { self.prune(&manifest.point).await } else { Ok(()) };
+        let files = saver.files.borrow().len();
+        Ok(Saved { name, manifest, files, written_bytes: saver.written_bytes.get(), pruned })
+    }
+
+    async fn earlier_backups(&self) -> Result<Option<Earlier>, Failure> {
+        match Earlier::open(self.destination).await {
+            Ok(earlier) => Ok(earlier),
+            Err(error) if !error.is::<Lost>() && !matches!(self.destination, Location::Archive(_)) => Err(error.into()),
+            Err(_) if self.options.is_full => Ok(None),
+            Err(error) => Err(Failure::Refused {
+                detail: format!(
+                    "no backup in {} can be read, so it is unknown whether this node has lost its data: {error:#}. If the node is sound, \
+                     add --full",
+                    self.destination
+                ),
+            }),
+        }
+    }
+
+    async fn prune(&self, point: &BackupPoint) -> anyhow::Result<()> {
+        self.confirm_lease().await?;
+        remove_old_backups(self.repository, point, self.options.keep).await?;
+        collect_garbage(self.repository).await
+    }
+
+    async fn collect_garbage(&self) -> anyhow::Result<()> {
+        self.confirm_lease().await?;
+        collect_garbage(self.repository).await
+    }
+
+    async fn confirm_lease(&self) -> anyhow::Result<()> {
+        OptionFuture::from(self.lease.map(Lease::confirm)).await.unwrap_or(Ok(()))
+    }
+}
+
+async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<(), Failure> {
+    let Saved { name, manifest: Manifest { point, tenants, .. }, files, written_bytes, pruned } = saved;
+    let missing: Vec<&String> = tenants.iter().flat_map(|tenant| &tenant.missing_files).collect();
     if let Some(first) = missing.first() {
         let count = missing.len();
         return Err(anyhow!(
@@ -79,18 +179,20 @@ pub(super) async fn save(
         )
         .into());
     }
-    let Manifest { point, .. } = &manifest;
-    client.report_backup(point).await.map_err(Failure::request("tell the node of its backup, which is complete"))?;
+    client.report_backup(&point).await.map_err(Failure::request("tell the node of its backup, which is complete"))?;
     if let Some(warning) = &point.warning {
         printer.remark(format!("the backup may lack changes of other nodes: {warning}"));
     }
     let events = point.events();
-    let value = json!({"name": name, "time": point.time, "facts": point.facts, "events": events, "files": files, "written_bytes": written, "warning": point.warning});
+    let value = json!({
+        "name": name, "time": point.time, "facts": point.facts, "events": events, "files": files, "written_bytes": written_bytes,
+        "warning": point.warning,
+    });
     printer.answer(&value, || {
         let contents = format!("transitions: {}, events: {events}, files: {files}", point.facts);
-        format!("saved and verified {name} ({contents}); {} written", HumanBytes(written))
+        format!("saved and verified {name} ({contents}); {} written", HumanBytes(written_bytes))
     })?;
-    Ok(removed.context("the backup is complete, but older ones cannot be removed")?)
+    Ok(pruned.context("the backup is complete, but older ones cannot be removed")?)
 }
 
 /// A client of the first node that is ready: positions in a feed are valid at one node only.
@@ -107,229 +209,10 @@ async fn one_node(global: &Global, printer: &Printer) -> Result<(Client, BackupP
     }
 }
 
-/// A node that has lost its disk begins a new, nearly empty cluster. Its backup would replace a file, or be the one that a restore takes.
-async fn refuse_lost_data(destination: &Location, point: &BackupPoint) -> Result<(), Failure> {
-    let newest = async {
-        let repository = Repository(Storage::open(destination).ok()?);
-        repository.manifest(&repository.names().await.ok()?.pop()?).await.ok()
-    };
-    let size = |point: &BackupPoint| point.facts + point.events();
-    match newest.await {
-        Some(Manifest { point: saved, .. }) if saved.origin() != point.origin() && size(point) * 2 < size(&saved) => {
-            let detail = format!(
-                "{destination} has the backup of another cluster, with {} transitions and events where this node has {}. If the node has \
-                 lost its data, restore that backup. Otherwise give another destination",
-                size(&saved),
-                size(point)
-            );
-            Err(Failure::Refused { detail })
-        }
-        _ => Ok(()),
-    }
-}
-
-struct Saver<'a> {
-    client: &'a Client,
-    repository: &'a Repository,
-    /// The objects that were verified by this backup, or by the previous one.
-    verified: RefCell<BTreeSet<Digest>>,
-    /// The pieces of the contents that those objects have.
-    known_files: RefCell<BTreeMap<String, Vec<String>>>,
-    /// The contents of the latest pass.
-    files: RefCell<BTreeSet<String>>,
-    written_bytes: Cell<u64>,
-}
-
-impl<'a> Saver<'a> {
-    fn new(client: &'a Client, repository: &'a Repository) -> Self {
-        let (verified, known_files, files) = Default::default();
-        Self { client, repository, verified, known_files, files, written_bytes: Cell::new(0) }
-    }
-
-    async fn reuse_previous(&self, stored: &BTreeSet<Digest>) -> anyhow::Result<()> {
-        let Some(name) = self.repository.names().await?.pop() else { return Ok(()) };
-        let previous = self.repository.manifest(&name).await?;
-        let verified = &self.repository.objects_of(&previous).await? & stored;
-        for list in previous.tenants.iter().flat_map(|tenant| &tenant.files) {
-            let is_whole = |file: &SavedFile| {
-                file.pieces.iter().all(|piece| digest(piece).is_ok_and(|piece| verified.contains(&piece)))
-            };
-            let files = self.repository.files(list).await?.into_iter().filter(is_whole);
-            self.known_files.borrow_mut().extend(files.map(|file| (file.digest, file.pieces)));
-        }
-        self.verified.replace(verified);
-        Ok(())
-    }
-
-    async fn save(&self, first: &BackupPoint) -> Result<Manifest, Failure> {
-        let (mut facts, mut cursor, mut pass) = (Vec::new(), 0, 1);
-        // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
-        self.save_facts(first, &mut cursor, &mut facts).await?;
-        loop {
-            let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
-            match self.save_ledger(&point).await {
-                Err(Failure::Request { error, .. }) if is_gone(&error) && pass < PASSES_MAX => pass += 1,
-                tenants => {
-                    let tenants = tenants?;
-                    self.save_facts(&point, &mut cursor, &mut facts).await?;
-                    return Ok(Manifest { format: FORMAT, point, facts, tenants });
-                }
-            }
-        }
-    }
-
-    async fn save_facts(
-        &self,
-        point: &BackupPoint,
-        cursor: &mut u64,
-        objects: &mut Vec<String>,
-    ) -> Result<(), Failure> {
-        let end = point.sequence().context("the node has sent no position")?;
-        // The node checks with each page that the cursor is its own, so one page is read even at the end.
-        loop {
-            let page =
-                self.client.backup_facts(point, *cursor).await.map_err(Failure::request("read the transitions"))?;
-            if !page.records.is_empty() {
-                objects.push(self.put(page.records).await?);
-            }
-            *cursor = page.cursor;
-            if *cursor >= end {
-                return Ok(());
-            }
-        }
-    }
-
-    async fn save_ledger(&self, point: &BackupPoint) -> Result<Vec<SavedTenant>, Failure> {
-        // All lists first: they are those of the point only until a file is removed.
-        let mut lists = Vec::new();
-        for tenant in &point.tenants {
-            lists.push(
-                self.client
-                    .backup_files(point, tenant)
-                    .await
-                    .map_err(Failure::request("list the files of packages"))?,
-            );
-        }
-        self.files.replace(lists.iter().flatten().map(|file| file.digest.clone()).collect());
-        let mut saved = Vec::new();
-        for (tenant, files) in point.tenants.iter().zip(lists) {
-            let of_files = self.save_files(tenant, &files).await?;
-            saved.push(SavedTenant { events: self.save_events(point, tenant).await?, ..of_files });
-        }
-        Ok(saved)
-    }
-
-    async fn save_events(&self, point: &BackupPoint, tenant: &BackupTenant) -> Result<Vec<String>, Failure> {
-        let (mut objects, mut cursor) = (Vec::new(), 0);
-        while cursor < tenant.events {
-            let page =
-                self.client.backup_events(point, tenant, cursor).await.map_err(Failure::request("read the events"))?;
-            if page.cursor <= cursor {
-                return Err(anyhow!("the node lacks event {} of the tenant {}", cursor + 1, tenant.name).into());
-            }
-            objects.push(self.put(page.records).await?);
-            cursor = page.cursor;
-        }
-        Ok(objects)
-    }
-
-    async fn save_files(&self, tenant: &BackupTenant, files: &[BackupFile]) -> Result<SavedTenant, Failure> {
-        let mut saved = SavedTenant::default();
-        for files in files.chunks(LIST_FILES) {
-            let mut copies = stream::iter(files)
-                .map(async |file| (file, self.save_file(tenant, file).await))
-                .buffered(OBJECTS_AT_ONCE);
-            let mut list = Vec::new();
-            while let Some((file, pieces)) = copies.next().await {
-                match pieces {
-                    Ok(pieces) => list.push(SavedFile { digest: file.digest.clone(), size: file.size, pieces }),
-                    Err(Failure::Request { error, .. })
-                        if is_lost(&error) && saved.missing_files.len() < MISSING_FILES_MAX =>
-                    {
-                        saved.missing_files.push(file.digest.clone());
-                    }
-                    Err(failure) => return Err(failure),
-                }
-            }
-            saved.files.push(self.put(serde_json::to_vec(&list).context("cannot write JSON")?.into()).await?);
-        }
-        Ok(saved)
-    }
-
-    /// Returns its pieces.
-    async fn save_file(&self, tenant: &BackupTenant, file: &BackupFile) -> Result<Vec<String>, Failure> {
-        if let Some(pieces) = self.known_files.borrow().get(&file.digest) {
-            return Ok(pieces.clone());
-        }
-        let (mut pieces, mut hasher) = (Vec::new(), blake3::Hasher::new());
-        for offset in (0..file.size.div_ceil(PIECE_BYTES)).map(|piece| piece * PIECE_BYTES) {
-            let piece = self
-                .client
-                .backup_piece(tenant, file, offset)
-                .await
-                .map_err(Failure::request(format!("read {}", file.digest)))?;
-            hasher.update(&piece);
-            pieces.push(self.put(piece).await?);
-        }
-        if digest(&file.digest)?.bytes() != hasher.finalize().as_bytes() {
-            return Err(anyhow!("the node has sent other bytes than those of {}", file.digest).into());
-        }
-        self.known_files.borrow_mut().insert(file.digest.clone(), pieces.clone());
-        Ok(pieces)
-    }
-
-    /// Stores an object unless it is there, and returns its name.
-    async fn put(&self, bytes: Bytes) -> anyhow::Result<String> {
-        let (digest, size) = (Digest::of(&bytes), bytes.len() as u64);
-        if !self.verified.borrow().contains(&digest) {
-            self.repository.put_object(&digest, bytes).await.context("cannot store the backup")?;
-            self.verified.borrow_mut().insert(digest);
-            self.written_bytes.set(self.written_bytes.get() + size);
-        }
-        Ok(digest.to_string())
-    }
-}
-
-fn is_gone(error: &Error) -> bool {
-    error.problem().is_some_and(|problem| problem.known_kind() == Some(Kind::PositionGone))
-}
-
-/// Whether the node works, and cannot get the file.
-fn is_lost(error: &Error) -> bool {
-    error.problem().is_some_and(|problem| problem.status >= 500)
-}
-
-/// Writes the manifest once all its objects are listed: another backup to the same place may have removed some.
+/// Writes the manifest once all its objects are listed: a backup by an earlier release takes no lock, and may have removed some.
 async fn commit(repository: &Repository, manifest: &Manifest) -> anyhow::Result<String> {
-    let is_whole = repository.objects_of(manifest).await?.is_subset(&repository.objects().await?);
-    anyhow::ensure!(is_whole, "objects have disappeared: do not run two backups to one place at the same time");
+    let (needed, stored) = (repository.objects_of(manifest).await?, repository.objects().await?);
+    let is_whole = needed.iter().all(|object| stored.contains_key(object));
+    anyhow::ensure!(is_whole, "objects have disappeared: another program removes them there");
     repository.put_manifest(manifest).await
-}
-
-/// Removes the older backups of the same cluster, and then those of the `stored` objects that no backup has. Those of other clusters stay.
-async fn prune(
-    repository: &Repository,
-    point: &BackupPoint,
-    keep: NonZeroUsize,
-    stored: &BTreeSet<Digest>,
-) -> anyhow::Result<()> {
-    // The new backup stays, even if a clock was ahead for others.
-    let (mut unused, mut older_left) = (stored.clone(), keep.get() - 1);
-    for name in repository.names().await?.iter().rev() {
-        let if_lost = || format!("if the backup {name} is lost, delete backups/{name}.json");
-        let manifest = repository.manifest(name).await.with_context(if_lost)?;
-        if manifest.point.origin() == point.origin() && manifest.point != *point {
-            if older_left == 0 {
-                repository.delete_manifest(name).await?;
-                continue;
-            }
-            // An incomplete backup does not count.
-            older_left -= usize::from(manifest.tenants.iter().all(|tenant| tenant.missing_files.is_empty()));
-        }
-        unused = &unused - &repository.objects_of(&manifest).await.with_context(if_lost)?;
-    }
-    stream::iter(&unused)
-        .map(Ok)
-        .try_for_each_concurrent(OBJECTS_AT_ONCE, |object| repository.delete_object(object))
-        .await
 }

@@ -1,8 +1,8 @@
 //! Where backups are, and the few operations that they need there. A name is `<folder>/<file>`.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::{fmt, io};
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::archive::Archive;
 use super::bucket::Bucket;
 use super::folder::Folder;
+use super::listed::Listed;
 use crate::failure::Failure;
 
 /// A place for backups, as the user has named it.
@@ -44,6 +45,12 @@ impl FromStr for Location {
     }
 }
 
+impl Location {
+    pub(super) fn in_use(&self) -> Failure {
+        Failure::Passing { detail: format!("another backup to {self} is running") }
+    }
+}
+
 impl fmt::Display for Location {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -60,14 +67,18 @@ pub(super) enum Storage {
 }
 
 impl Storage {
-    /// An archive begins empty, and replaces an existing one at [`Storage::close`].
+    /// A folder or an archive is locked for as long as the result lives. An archive begins empty, and replaces an existing one at
+    /// [`Storage::close`].
     pub(super) fn create(location: &Location) -> Result<Self, Failure> {
         let created = match location {
             Location::Folder(path) => Folder::create(path).map(Self::Folder),
             Location::Archive(path) => Archive::create(path).map(Self::Archive),
             Location::Bucket(name) => return Bucket::open(name).map(Self::Bucket),
         };
-        created.map_err(|error| Failure::Config { detail: format!("cannot write to {location}: {error}") })
+        created.map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => location.in_use(),
+            _ => Failure::Config { detail: format!("cannot write to {location}: {error}") },
+        })
     }
 
     pub(super) fn open(location: &Location) -> Result<Self, Failure> {
@@ -79,8 +90,7 @@ impl Storage {
         opened.map_err(|error| Failure::Config { detail: format!("cannot read {location}: {error}") })
     }
 
-    /// The names of the files in a folder, without that folder.
-    pub(super) async fn list(&self, folder: &str) -> Result<Vec<String>> {
+    pub(super) async fn list(&self, folder: &str) -> Result<Vec<Listed>> {
         let listed = match self {
             Self::Folder(storage) => storage.list(folder).map_err(Into::into),
             Self::Archive(storage) => Ok(storage.list(folder)),
@@ -89,10 +99,15 @@ impl Storage {
         listed.with_context(|| format!("cannot list {folder}"))
     }
 
-    pub(super) async fn get(&self, name: &str) -> Result<Bytes> {
+    /// `None` if the storage answers that there is no such file.
+    pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>> {
+        let unless_missing = |read: io::Result<Vec<u8>>| match read {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => Ok(Some(Bytes::from(read?))),
+        };
         let read = match self {
-            Self::Folder(storage) => storage.get(name).map(Bytes::from).map_err(Into::into),
-            Self::Archive(storage) => storage.get(name).map(Bytes::from).map_err(Into::into),
+            Self::Folder(storage) => unless_missing(storage.get(name)),
+            Self::Archive(storage) => unless_missing(storage.get(name)),
             Self::Bucket(storage) => storage.get(name).await,
         };
         read.with_context(|| format!("cannot read {name}"))

@@ -20,6 +20,7 @@ use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
 use plimsoll_wire::http::v1::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 use plimsoll_wire::problem::Kind;
 use plimsoll_wire::record::ledger::{Entry, encode_entry};
+use tokio::time::timeout;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -35,6 +36,9 @@ use crate::last_backup;
 /// The approximate size of a page of facts or events, and the most events or files in one.
 const PAGE_BYTES: usize = 1 << 20;
 const PAGE_ITEMS: usize = 1_000;
+
+/// The leader drops the files of a deleted package within about a second.
+const DELETIONS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -78,6 +82,8 @@ async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Respons
     if consensus.catch_up_with_latest().await.is_err() {
         consensus.prepare_read(false).await?;
         warning = Some("the node has no quorum of the ledger".to_owned());
+    } else if let Ok(dropped) = timeout(DELETIONS_WAIT_MAX, deleted_files_dropped(consensus)).await {
+        dropped?;
     }
     let tenants = consensus.ledger().stream_heads()?.into_iter().map(|(tenant, head)| BackupTenant {
         name: tenant.into(),
@@ -252,6 +258,18 @@ fn tenant_at_point<'a>(
         query.required_as("tenant", TenantId::parse)?,
         Sequence::new(query.required_as("up_to", number)?),
     ))
+}
+
+/// Returns when no deleted package has files left. They may be secrets, or too large for the backup.
+async fn deleted_files_dropped(consensus: &Consensus) -> Result<(), ApiError> {
+    let mut progress = consensus.watch_progress();
+    for (tenant, _) in consensus.ledger().stream_heads()? {
+        // Only deleted packages are due since the beginning of time.
+        while !consensus.ledger().due_packages(&tenant, None, UnixNanos::default(), 1)?.is_empty() {
+            progress.changed().await.map_err(|_| ApiError::stopping())?;
+        }
+    }
+    Ok(())
 }
 
 fn files_dropped() -> ApiError {

@@ -1,0 +1,209 @@
+//! Copies the transitions, events and files of a running node into objects of a repository.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow};
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use plimsoll_client::wire::backup::{FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant};
+use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, Digest, Error};
+
+use super::earlier::{Earlier, Reusable};
+use super::repository::{OBJECTS_AT_ONCE, Repository, digest};
+use crate::failure::Failure;
+
+/// How often a backup takes a new point because files were removed meanwhile. Each pass copies only what is new.
+const PASSES_MAX: usize = 10;
+
+/// With more files than this that the node cannot supply, the backup is given up: the node is probably cut off.
+const MISSING_FILES_MAX: usize = 100;
+
+/// How many files one object lists.
+const LIST_FILES: usize = 10_000;
+
+pub(super) struct Saver<'a> {
+    client: &'a Client,
+    repository: &'a Repository,
+    earlier: &'a [Earlier],
+    /// The objects that were verified by this backup, or by the previous one.
+    verified: RefCell<BTreeSet<Digest>>,
+    /// The pieces of the contents that those objects have.
+    known_files: RefCell<BTreeMap<String, Vec<String>>>,
+    /// The contents of the latest pass.
+    pub(super) files: RefCell<BTreeSet<String>>,
+    /// The contents that the cluster has lost, and an earlier backup had.
+    pub(super) rescued: RefCell<BTreeSet<String>>,
+    pub(super) written_bytes: Cell<u64>,
+}
+
+impl<'a> Saver<'a> {
+    pub(super) fn new(
+        client: &'a Client,
+        repository: &'a Repository,
+        earlier: &'a [Earlier],
+        reusable: Reusable,
+    ) -> Self {
+        Self {
+            client,
+            repository,
+            earlier,
+            verified: RefCell::new(reusable.objects),
+            known_files: RefCell::new(reusable.files),
+            files: RefCell::default(),
+            rescued: RefCell::default(),
+            written_bytes: Cell::new(0),
+        }
+    }
+
+    pub(super) async fn save(&self, first: &BackupPoint) -> Result<Manifest, Failure> {
+        let (mut facts, mut cursor, mut pass) = (Vec::new(), 0, 1);
+        // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
+        self.save_facts(first, &mut cursor, &mut facts).await?;
+        loop {
+            let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
+            match self.save_ledger(&point).await {
+                Err(Failure::Request { error, .. }) if is_gone(&error) && pass < PASSES_MAX => pass += 1,
+                tenants => {
+                    let tenants = tenants?;
+                    self.save_facts(&point, &mut cursor, &mut facts).await?;
+                    return Ok(Manifest { format: FORMAT, point, facts, tenants });
+                }
+            }
+        }
+    }
+
+    async fn save_facts(
+        &self,
+        point: &BackupPoint,
+        cursor: &mut u64,
+        objects: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        let end = point.sequence().context("the node has sent no position")?;
+        // The node checks with each page that the cursor is its own, so one page is read even at the end.
+        loop {
+            let page =
+                self.client.backup_facts(point, *cursor).await.map_err(Failure::request("read the transitions"))?;
+            if !page.records.is_empty() {
+                objects.push(self.put(page.records).await?);
+            }
+            *cursor = page.cursor;
+            if *cursor >= end {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn save_ledger(&self, point: &BackupPoint) -> Result<Vec<SavedTenant>, Failure> {
+        // All lists first: they are those of the point only until a file is removed.
+        let mut lists = Vec::new();
+        for tenant in &point.tenants {
+            lists.push(
+                self.client
+                    .backup_files(point, tenant)
+                    .await
+                    .map_err(Failure::request("list the files of packages"))?,
+            );
+        }
+        self.files.replace(lists.iter().flatten().map(|file| file.digest.clone()).collect());
+        let mut saved = Vec::new();
+        for (tenant, files) in point.tenants.iter().zip(lists) {
+            let of_files = self.save_files(tenant, &files).await?;
+            saved.push(SavedTenant { events: self.save_events(point, tenant).await?, ..of_files });
+        }
+        Ok(saved)
+    }
+
+    async fn save_events(&self, point: &BackupPoint, tenant: &BackupTenant) -> Result<Vec<String>, Failure> {
+        let (mut objects, mut cursor) = (Vec::new(), 0);
+        while cursor < tenant.events {
+            let page =
+                self.client.backup_events(point, tenant, cursor).await.map_err(Failure::request("read the events"))?;
+            if page.cursor <= cursor {
+                return Err(anyhow!("the node lacks event {} of the tenant {}", cursor + 1, tenant.name).into());
+            }
+            objects.push(self.put(page.records).await?);
+            cursor = page.cursor;
+        }
+        Ok(objects)
+    }
+
+    async fn save_files(&self, tenant: &BackupTenant, files: &[BackupFile]) -> Result<SavedTenant, Failure> {
+        let mut saved = SavedTenant::default();
+        for files in files.chunks(LIST_FILES) {
+            let mut copies = stream::iter(files)
+                .map(async |file| (file, self.save_file(tenant, file).await))
+                .buffered(OBJECTS_AT_ONCE);
+            let mut list = Vec::new();
+            while let Some((file, pieces)) = copies.next().await {
+                match pieces {
+                    Ok(pieces) => list.push(SavedFile { digest: file.digest.clone(), size: file.size, pieces }),
+                    Err(Failure::Request { error, .. })
+                        if is_lost(&error) && saved.missing_files.len() < MISSING_FILES_MAX =>
+                    {
+                        saved.missing_files.push(file.digest.clone());
+                    }
+                    Err(failure) => return Err(failure),
+                }
+            }
+            saved.files.push(self.put(serde_json::to_vec(&list).context("cannot write JSON")?.into()).await?);
+        }
+        Ok(saved)
+    }
+
+    /// Returns its pieces.
+    async fn save_file(&self, tenant: &BackupTenant, file: &BackupFile) -> Result<Vec<String>, Failure> {
+        if let Some(pieces) = self.known_files.borrow().get(&file.digest) {
+            return Ok(pieces.clone());
+        }
+        let read = self.read_file(tenant, file).await;
+        let is_lost = matches!(&read, Err(Failure::Request { error, .. }) if is_lost(error));
+        for earlier in self.earlier.iter().filter(|_| is_lost) {
+            if let Some(pieces) = earlier.copy_file(&file.digest, async |piece| self.put(piece).await).await? {
+                self.rescued.borrow_mut().insert(file.digest.clone());
+                return Ok(pieces);
+            }
+        }
+        read
+    }
+
+    async fn read_file(&self, tenant: &BackupTenant, file: &BackupFile) -> Result<Vec<String>, Failure> {
+        let (mut pieces, mut hasher) = (Vec::new(), blake3::Hasher::new());
+        for offset in (0..file.size.div_ceil(PIECE_BYTES)).map(|piece| piece * PIECE_BYTES) {
+            let piece = self
+                .client
+                .backup_piece(tenant, file, offset)
+                .await
+                .map_err(Failure::request(format!("read {}", file.digest)))?;
+            hasher.update(&piece);
+            pieces.push(self.put(piece).await?);
+        }
+        if digest(&file.digest)?.bytes() != hasher.finalize().as_bytes() {
+            return Err(anyhow!("the node has sent other bytes than those of {}", file.digest).into());
+        }
+        self.known_files.borrow_mut().insert(file.digest.clone(), pieces.clone());
+        Ok(pieces)
+    }
+
+    /// Stores an object unless it is there, and returns its name.
+    async fn put(&self, bytes: Bytes) -> anyhow::Result<String> {
+        let (digest, size) = (Digest::of(&bytes), bytes.len() as u64);
+        if !self.verified.borrow().contains(&digest) {
+            self.repository.put_object(&digest, bytes).await.context("cannot store the backup")?;
+            self.verified.borrow_mut().insert(digest);
+            self.written_bytes.set(self.written_bytes.get() + size);
+        }
+        Ok(digest.to_string())
+    }
+}
+
+fn is_gone(error: &Error) -> bool {
+    error.problem().is_some_and(|problem| problem.known_kind() == Some(Kind::PositionGone))
+}
+
+/// Whether the node works, and cannot get the file.
+fn is_lost(error: &Error) -> bool {
+    error.problem().is_some_and(|problem| problem.status >= 500)
+}
