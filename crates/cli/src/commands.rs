@@ -11,6 +11,7 @@ pub(crate) mod package;
 mod pagination;
 mod post;
 mod read;
+mod subject;
 #[cfg(test)]
 mod tests;
 pub(crate) mod validation;

@@ -91,6 +91,7 @@ pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
+pub use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
 pub use plimsoll_wire as wire;
 pub use post::{PostOptions, Posted, Precondition};
 pub use projections::{CursorQuery, CursorState, PageQuery};

@@ -91,3 +91,25 @@ fn the_package_that_runs_and_the_two_before_it_do_not_expire() {
     team.succeeds(&["environment", "eu", "--delete"]);
     until("the others have expired", || statuses() == [false; 4]);
 }
+
+#[test]
+fn what_people_paste_is_understood_or_refused() {
+    let team = Team::start(1);
+    team.trunk.write("site/index.html", "Hello");
+    let site = team.trunk.path("site");
+    let push = |subject: &str| {
+        team.succeeds(&["push", site.to_str().unwrap(), "--producer", "ci", "--subject", subject, "--output", "text"])
+    };
+    let pushed = push(" github.com/Acme/Web@4f1c2e9 ").answers;
+    let (id, digest) = pushed.trim().split_once(" blake3:").unwrap();
+    let deployed = team.succeeds(&["deployed", &digest.to_uppercase(), "--to", "eu"]).json();
+    assert_eq!((&deployed["package_id"], &deployed["commit"]), (&json!(id), &json!("acme/web@4f1c2e9")));
+    assert!(push(&format!("{}-dirty", "a".repeat(40))).remarks.contains("only at the end of a subject"));
+    assert!(push("acme/wbe@4f1c2e9").remarks.contains("No queue has the repository acme/wbe"));
+
+    assert_eq!(team.run(&["deployed", "4f1c2e9", "--to", "eu "]).problem()["field"], "name");
+    assert_eq!(
+        team.run(&["deployed", "https://github.com/acme/web/pull/1234567", "--to", "eu"]).problem()["field"],
+        "commit"
+    );
+}

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::cluster::{NOTHING, table};
 use super::directive::to_the_second;
 use super::pagination::{Layout, print_pages};
+use super::subject;
 use super::validation::short;
 use crate::arguments::{ConsistencyArguments, PageArguments};
 use crate::failure::Failure;
@@ -71,7 +72,13 @@ pub(super) async fn deployed(
     if environment.current.commit.is_none() {
         printer.remark("The subject of this package does not end in a commit, so `plimsoll where` cannot tell which changes it has.");
     }
+    if environment.current.package_id.is_none() && what.trim().len() == 64 && !what.contains(['@', '/']) {
+        printer.remark("No package has this digest, so it was taken for a commit of a repository that uses SHA-256.");
+    }
     if let Some(remark) = surprise(client, &environment).await {
+        printer.remark(remark);
+    }
+    if let Some(remark) = subject::remark(client, environment.current.commit.as_deref().unwrap_or_default()).await {
         printer.remark(remark);
     }
     printer.answer(&environment, || {

@@ -13,6 +13,9 @@ const BEFORE_NUMBER: [&str; 5] = ["pull", "pulls", "-/merge_requests", "merge_re
 /// The same at Azure DevOps and Gerrit. Their URLs are compared with letter case, so they cannot be rebuilt from a name.
 const BEFORE_NUMBER_ELSEWHERE: [&str; 2] = ["pullrequest", "+"];
 
+/// People leave out the scheme before these. Another first part with a dot may as well be a group of GitLab.
+const PUBLIC_FORGES: [&str; 5] = ["github.com/", "gitlab.com/", "bitbucket.org/", "codeberg.org/", "dev.azure.com/"];
+
 /// The path of a repository at its forge, such as `acme/web`, in lower case.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RepositoryName(Arc<str>);
@@ -23,13 +26,27 @@ impl RepositoryName {
     /// Reads a name, or the URL of a repository. Any text is accepted: one that names no repository equals no other.
     #[must_use]
     pub fn new(text: &str) -> Self {
-        let path = match text.split_once("://") {
+        let text = text.trim().to_ascii_lowercase();
+        let has_port =
+            |rest: &str| rest.split_once('/').is_some_and(|(port, path)| number(port).is_some() && path.contains('/'));
+        let path = match text.split_once("://").or_else(|| text.split_once(':').filter(|(_, rest)| has_port(rest))) {
             Some((_, address)) => address.split_once('/').map_or("", |(_, path)| path),
             // The short form of ssh: `git@github.com:acme/web.git`.
-            None => text.rsplit_once(':').map_or(text, |(_, path)| path),
+            None if text.contains(':') => text.rsplit(':').next().unwrap_or_default(),
+            None => {
+                let address = text.trim_start_matches("www.");
+                PUBLIC_FORGES.iter().find_map(|forge| address.strip_prefix(forge)).unwrap_or(&text)
+            }
         };
         let path = path.trim_matches('/');
-        Self(path.strip_suffix(".git").unwrap_or(path).to_ascii_lowercase().into())
+        // Azure DevOps has `_git` before the last part of a URL.
+        Self(path.strip_suffix(".git").unwrap_or(path).replace("/_git/", "/").into())
+    }
+
+    /// Whether this is `other`, perhaps with a host before it: `git.example/acme/web`.
+    #[must_use]
+    pub fn may_mean(&self, other: &Self) -> bool {
+        self == other || self.0.split_once('/').is_some_and(|(host, path)| host.contains('.') && path == other.as_str())
     }
 }
 
@@ -160,6 +177,16 @@ mod tests {
         for text in ["Acme/Web", "https://github.com/acme/web.git", "git@github.com:acme/web.git", "acme/web/"] {
             assert_eq!(RepositoryName::new(text).as_str(), "acme/web", "{text}");
         }
+        for text in [
+            " acme/web\r\n",
+            "GitHub.com/acme/web",
+            "localhost:3000/acme/web",
+            "www.github.com/acme/web.git",
+            "dev.azure.com/acme/_git/web",
+        ] {
+            assert_eq!(RepositoryName::new(text).as_str(), "acme/web", "{text}");
+        }
+        assert_eq!(RepositoryName::new("acme.io/team/web").as_str(), "acme.io/team/web");
         assert_eq!(PullRequestName::parse("Acme/Web!7"), PullRequestName::parse("acme/web#7"));
         for text in ["#7", "acme/web#", "acme/web#+7", "acme/web#7a", "https://github.com/acme/web#7"] {
             assert_eq!(PullRequestName::parse(text), None, "{text}");

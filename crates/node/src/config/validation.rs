@@ -80,8 +80,12 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
     let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| inherited.tenant.cloned());
     let tenant = tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?;
     let defaults = QueueSettings::new(tenant, fields.required_text("name", QueueName::parse)?);
+    let git = GitOptions {
+        location: fields.required_text("git", git_names::location)?,
+        token_file: fields.text("git_token_file", path)?,
+    };
     let settings = QueueSettings {
-        repository: fields.text("repository", git_names::repository)?,
+        repository: fields.text("repository", |text| git_names::repository(text, &git.location))?,
         branch: fields.text("branch", git_names::branch)?.unwrap_or(defaults.branch),
         max_concurrent: fields.number("max_concurrent", 1..=SLOTS_MAX)?.unwrap_or(defaults.max_concurrent),
         deadline: fields.seconds("deadline_s", 1..=7 * DAY_S)?.unwrap_or(defaults.deadline),
@@ -90,10 +94,6 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
         poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
         open_ingest: fields.boolean("open_ingest")?.unwrap_or(defaults.open_ingest),
         ..defaults
-    };
-    let git = GitOptions {
-        location: fields.required_text("git", git_names::location)?,
-        token_file: fields.text("git_token_file", path)?,
     };
     let runner = fields.value("runner", |value| runner(value, &settings.branch, inherited.github_api))?;
     Ok(QueueOptions { settings, git, runner: runner.unwrap_or(RunnerOptions::Worker) })
@@ -111,7 +111,7 @@ fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<Runner
 fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Result<ActionsOptions, String> {
     let fields = Fields::new(table, &["github_actions", "workflow", "api", "token_file", "ref", "poll_s"])?;
     Ok(ActionsOptions {
-        repository: fields.required_text("github_actions", git_names::repository)?,
+        repository: fields.required_text("github_actions", git_names::github_repository)?,
         workflow: fields.required_text("workflow", git_names::workflow)?,
         api: fields.text("api", ApiAddress::parse)?.unwrap_or_else(|| github_api.clone()),
         token_file: fields.required_text("token_file", path)?,

@@ -124,6 +124,9 @@ pub(crate) fn start_validation(
     stopping: &watch::Receiver<bool>,
 ) -> Queues {
     let Some(ledger) = ledger.filter(|_| !setup.queues.is_empty()) else { return Queues::default() };
+    for name in setup.queues.iter().map(|queue| queue.settings.name.as_str()).filter(|name| *name != name.trim()) {
+        tracing::warn!(queue = ?name, "the name of a queue begins or ends with white space, which clients have to send too");
+    }
     let queues = Queues::new(setup.queues.clone(), ledger, blobs, stopping);
     background.spawn(queues.clone().follow(ledger.clone()));
     background.spawn(leader::run(queues.clone(), ledger.clone(), setup.webhooks.clone()));

@@ -16,6 +16,7 @@ use super::names::shown;
 use super::sending::{Wanted, add};
 use super::warning::{Warning, warnings};
 use super::{entry, folder, kept_until};
+use crate::commands::subject;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -108,6 +109,9 @@ pub(in crate::commands) async fn push(
         1 => "1 file, uploaded".to_owned(),
         files => format!("{files} files, {sent} of them uploaded; the others were already stored"),
     });
+    if let Some(remark) = subject::remark(client, &package.subject).await {
+        printer.remark(remark);
+    }
     printer.remark(format!(
         "the package is kept {} (--retention-class {})",
         kept_until(package),

@@ -1,5 +1,7 @@
 //! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
+use plimsoll_domain::whereabouts::RepositoryName;
+
 /// Git stores a ref as a file, and file names have this limit.
 const REF_BYTES_MAX: usize = 255;
 
@@ -14,10 +16,12 @@ pub(super) fn location(text: &str) -> Result<String, String> {
     if text.starts_with('-') {
         return Err("must not begin with -".to_owned());
     }
+    if text != text.trim() {
+        return Err("must not begin or end with white space".to_owned());
+    }
     if has_credentials(text) {
-        return Err(
-            "must not contain credentials: put the password or token into a file, and set git_token_file".to_owned()
-        );
+        let rule = "must not contain credentials: remove the user name and the @, and put a password or token into git_token_file";
+        return Err(rule.to_owned());
     }
     Ok(text.to_owned())
 }
@@ -33,8 +37,27 @@ fn has_credentials(location: &str) -> bool {
     path.contains('@') && authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err())
 }
 
-/// A repository at a forge.
-pub(super) fn repository(text: &str) -> Result<String, &'static str> {
+/// A repository at a forge. If that may have a host before it or a page after it, the `location` has to confirm the name.
+pub(super) fn repository(text: &str, location: &str) -> Result<String, &'static str> {
+    let (name, of_location) = (RepositoryName::new(text), RepositoryName::new(location));
+    let is_confirmed = name.may_mean(&of_location);
+    let parts: Vec<&str> = name.as_str().split('/').collect();
+    let is_plain = text.trim().trim_matches('/').eq_ignore_ascii_case(name.as_str());
+    let may_have_host = parts[0].contains('.') && !text.starts_with('/');
+    if parts.len() > 2 && !is_confirmed && (!is_plain || may_have_host) {
+        return Err(
+            "must be the path of the repository alone, such as acme/web. If a group has a dot in its name, begin with a /",
+        );
+    }
+    let name = if is_confirmed { &of_location } else { &name }.as_str();
+    let name = if text.eq_ignore_ascii_case(name) { text } else { name };
+    // Azure DevOps allows spaces, which its URLs have as `%20`.
+    let is_valid = name.contains('/') && name.split('/').all(|part| is_url_segment(&part.replace("%20", "-")));
+    is_valid.then(|| name.to_owned()).ok_or("must be <owner>/<name>, with any subgroups between them")
+}
+
+/// A repository at GitHub. A URL is refused, as its host may not be that of the API.
+pub(super) fn github_repository(text: &str) -> Result<String, &'static str> {
     match text.split_once('/') {
         Some((owner, name)) if is_url_segment(owner) && is_url_segment(name) => Ok(text.to_owned()),
         _ => Err("must be <owner>/<name>"),

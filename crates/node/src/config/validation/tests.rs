@@ -88,6 +88,23 @@ fn the_usual_locations_are_accepted() {
 }
 
 #[test]
+fn a_repository_may_have_subgroups_and_be_pasted_with_its_host() {
+    for (given, name) in [
+        ("Acme/Team/web", "Acme/Team/web"),
+        (" https://git.example/acme/web.git", "acme/web"),
+        ("github.com/acme/web", "acme/web"),
+        ("git.example/acme/web", "acme/web"),
+        ("/acme.io/team/web", "acme.io/team/web"),
+    ] {
+        assert_eq!(git_names::repository(given, "git@git.example:acme/web.git").as_deref(), Ok(name));
+    }
+    for unclear in ["https://github.com/acme/web/tree/main", "git.example/acme/web"] {
+        assert!(git_names::repository(unclear, "/srv/git/web").is_err(), "{unclear}");
+    }
+    assert!(git_names::github_repository("acme/team/web").is_err());
+}
+
+#[test]
 fn an_error_names_queue_and_key_but_not_the_value() {
     let cases: [(&str, &[&str]); 10] = [
         (
@@ -106,7 +123,7 @@ fn an_error_names_queue_and_key_but_not_the_value() {
             &["''", "'-x'", "'a..b'", "'a b'", "'a/'", "'.a'", "'a.lock'", "'a*'", "'a@{1}'", "'refs/heads/a'", "1"],
         ),
         ("promote", &["'green'", "'refs/green'", "'refs/heads/a:b'", "'refs/heads/main'"]),
-        ("repository", &["'web'", "'a/b/c'", "'../b'"]),
+        ("repository", &["'web'", "'a//c'", "'../b'"]),
         ("runner", &["'hush'", "true"]),
         ("max_concurrent", &["0", "101", "'hush'"]),
         ("deadline_s", &["0", "604801"]),

@@ -3,28 +3,108 @@
 //! HTML in a text is shown as text. Links lead to the web, to a mail address, or to another directive. Images become links, as nothing is
 //! loaded from elsewhere.
 
+use std::fmt;
+
 use maud::{Markup, PreEscaped};
 use percent_encoding::percent_decode_str;
 use pulldown_cmark::{Alignment, CowStr, Event, HeadingLevel, LinkType, Options, Parser, Tag, TagEnd, html};
 
 use super::links;
 
-const OPTIONS: Options = Options::ENABLE_TABLES
-    .union(Options::ENABLE_STRIKETHROUGH)
-    .union(Options::ENABLE_TASKLISTS)
-    .union(Options::ENABLE_YAML_STYLE_METADATA_BLOCKS);
+const OPTIONS: Options = Options::ENABLE_TABLES.union(Options::ENABLE_STRIKETHROUGH).union(Options::ENABLE_TASKLISTS);
+
+/// The budget for the cells of all tables. The parser fills short rows up, so a small text can ask for millions.
+const CELLS_MAX: usize = 200_000;
+
+/// The budget for the depth of quotes and lists, times the number of lines. The parser looks at each open one on each line.
+const NESTING_MAX: usize = 10_000_000;
+
+/// The budget for the HTML: four times the largest text.
+const HTML_BYTES_MAX: usize = 4 << 20;
 
 /// The text as HTML with one `h1`: its own if it begins with one, or else `title`. Relative links start from `directive`.
+///
+/// A text that exceeds a budget is shown as it was written.
 pub(super) fn render(text: &str, title: &str, directive: &str) -> Markup {
-    let events = || Parser::new_ext(text.trim_start_matches('\u{feff}'), OPTIONS);
-    let is_front_matter =
-        |event: &Event<'_>| matches!(event, Event::Start(Tag::MetadataBlock(_)) | Event::Text(_) | Event::End(_));
-    let first = events().find(|event| !is_front_matter(event));
-    let has_title = matches!(first, Some(Event::Start(Tag::Heading { level: HeadingLevel::H1, .. })));
-    let mut output = if has_title { String::new() } else { maud::html! { h1 { (title) } }.into_string() };
+    let text = text.trim_start_matches('\u{feff}');
+    formatted(text, title, directive).unwrap_or_else(|| {
+        maud::html! {
+            h1 { (title) }
+            p.soft { "This text is too large to format, so it is shown as it was written." }
+            pre tabindex="0" { code { (text) } }
+        }
+    })
+}
+
+fn formatted(text: &str, title: &str, directive: &str) -> Option<Markup> {
+    let (front_matter, body) = split_front_matter(text);
+    if cells_at_most(body) > CELLS_MAX || nesting_at_most(body) > NESTING_MAX {
+        return None;
+    }
+    let mut events = Parser::new_ext(body, OPTIONS).peekable();
+    let has_title = matches!(events.peek(), Some(Event::Start(Tag::Heading { level: HeadingLevel::H1, .. })));
+    let head = maud::html! {
+        @if !has_title { h1 { (title) } }
+        @if let Some(front_matter) = front_matter { pre tabindex="0" { code { (front_matter) } } }
+    };
+    let mut output = Bounded(head.into_string());
     let mut filter = Filter { directive, expects_title: has_title, headings: Vec::new(), links: Vec::new(), tables: 0 };
-    html::push_html(&mut output, events().flat_map(|event| filter.replace(event)));
-    PreEscaped(output)
+    html::write_html_fmt(&mut output, events.flat_map(|event| filter.replace(event))).ok()?;
+    Some(PreEscaped(output.0))
+}
+
+/// The YAML between two lines of `---` at the very start, and the rest. The parser's own option would find it anywhere.
+fn split_front_matter(text: &str) -> (Option<&str>, &str) {
+    let mut lines = text.split_inclusive('\n');
+    let Some(opening) = lines.next().filter(|line| line.trim_end() == "---") else { return (None, text) };
+    let (rest, mut length) = (&text[opening.len()..], 0);
+    let mut has_key = false;
+    for line in lines {
+        if matches!(line.trim_end(), "---" | "...") {
+            return if has_key { (Some(&rest[..length]), &rest[length + line.len()..]) } else { (None, text) };
+        }
+        has_key |= line.split_once(':').is_some_and(|(key, _)| !key.contains([' ', '[']));
+        length += line.len();
+    }
+    (None, text)
+}
+
+/// A bound on the cells of all tables. Each line from a row of dashes to the next blank line may be a row of that width.
+fn cells_at_most(text: &str) -> usize {
+    let (mut cells, mut columns) = (0_usize, 0);
+    for line in text.lines() {
+        if line.bytes().all(|byte| b" \t".contains(&byte)) {
+            columns = 0;
+        }
+        // A carriage return alone ends a line, too.
+        for line in line.split('\r') {
+            if line.contains('-') && line.bytes().all(|byte| b"|-:>".contains(&byte) || byte <= b' ') {
+                columns = columns.max(line.matches('|').count() + 1);
+            }
+            cells = cells.saturating_add(columns);
+        }
+    }
+    cells
+}
+
+/// A bound on that product. Each level needs a marker or an indentation at the start of some line.
+fn nesting_at_most(text: &str) -> usize {
+    let markers = |line: &str| line.bytes().take_while(|byte| b"> \t-+*.)0123456789".contains(byte)).count();
+    let lines = text.split(['\n', '\r']);
+    lines.clone().map(markers).max().unwrap_or(0).saturating_mul(lines.count())
+}
+
+/// Fails when it would exceed [`HTML_BYTES_MAX`].
+struct Bounded(String);
+
+impl fmt::Write for Bounded {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        if self.0.len() + text.len() > HTML_BYTES_MAX {
+            return Err(fmt::Error);
+        }
+        self.0.push_str(text);
+        Ok(())
+    }
 }
 
 struct Filter<'a> {
@@ -43,10 +123,10 @@ impl Filter<'_> {
         match event {
             Event::Html(text) | Event::InlineHtml(text) => vec![Event::Text(text)],
             // A box that scrolls has to be reachable by keyboard.
-            Event::Start(Tag::CodeBlock(_) | Tag::HtmlBlock | Tag::MetadataBlock(_)) => {
+            Event::Start(Tag::CodeBlock(_) | Tag::HtmlBlock) => {
                 vec![markup("<pre tabindex=\"0\"><code>")]
             }
-            Event::End(TagEnd::CodeBlock | TagEnd::HtmlBlock | TagEnd::MetadataBlock(_)) => {
+            Event::End(TagEnd::CodeBlock | TagEnd::HtmlBlock) => {
                 vec![markup("</code></pre>")]
             }
             Event::Start(Tag::Table(columns)) => {
@@ -112,7 +192,7 @@ fn relative(from: &str, target: &str) -> Option<String> {
         .split(['#', '?'])
         .next()
         .filter(|path| !path.is_empty() && !path.contains(':') && !path.starts_with("//"))?;
-    let path = percent_decode_str(path.strip_suffix(".md").unwrap_or(path)).decode_utf8().ok()?;
+    let path = percent_decode_str(path).decode_utf8().ok()?;
     let mut segments: Vec<&str> = from.split('/').collect();
     segments.truncate(if path.starts_with('/') { 0 } else { segments.len() - 1 });
     for segment in path.trim_start_matches('/').split('/') {
@@ -140,7 +220,7 @@ mod tests {
         for (text, html) in [
             ("[a](HTTPS://forge.example/?a=\"b\")", "<a href=\"HTTPS://forge.example/?a=%22b%22\">a</a>"),
             ("<ops@acme.example>", "<a href=\"mailto:ops@acme.example\">ops@acme.example</a>"),
-            ("[a](lending.md#why)", "<a href=\"/console/directive?id=queues/lending\">a</a>"),
+            ("[a](lending.md#why)", "<a href=\"/console/directive?id=queues/lending.md\">a</a>"),
             ("[a](/auth/sessions) ![b](b.png)", "<a href=\"/console/directive?id=auth/sessions\">a</a> Image: b"),
             ("[a](../log%20in)", "<a href=\"/console/directive?id=log%20in\">a</a>"),
             ("![a](https://forge.example/a.png)", "<a href=\"https://forge.example/a.png\">Image: a</a>"),
@@ -158,6 +238,37 @@ mod tests {
         assert_eq!(render("---\na: b\n---\n# A", "T", "").into_string().matches("<h1>").count(), 1);
         assert!(body("---\na: b\n---\n# A").ends_with("<h1>A</h1>"));
         assert_eq!(render("## A", "<T>", "").into_string(), "<h1>&lt;T&gt;</h1><h2>A</h2>");
+    }
+
+    #[test]
+    fn front_matter_is_only_at_the_start() {
+        let code = "<pre tabindex=\"0\"><code>owner: web</code></pre><p>A</p>";
+        assert_eq!(body("---\nowner: web\n---\nA"), code);
+        assert_eq!(body("---\r\nowner: web\r\n...\r\nA").replace('\r', ""), code);
+        assert_eq!(
+            body("A\n\n---\n## B\nowner: web\n\n---\nC"),
+            "<p>A</p><hr /><h2>B</h2><p>owner: web</p><hr /><p>C</p>"
+        );
+        assert_eq!(body("---\n## B\n\n---\nC"), "<hr /><h2>B</h2><hr /><p>C</p>");
+    }
+
+    #[test]
+    fn a_text_beyond_the_budget_is_shown_as_it_was_written() {
+        let table = |prefix: &str, line_end: &str| {
+            let lines = ["|a".repeat(500), "|-".repeat(500)].into_iter().chain(vec!["a".to_owned(); 500]);
+            lines.map(|line| [prefix, &line, line_end].concat()).collect::<String>() + line_end
+        };
+        let tables = [table("", "\n"), table("> ", "\n"), table("", "\r\n")].map(|table| table.repeat(200));
+        for text in tables.into_iter().chain([
+            "[a](b)".repeat(170_000),
+            "> ".repeat(500_000),
+            ">".repeat(50_000) + &"a\n".repeat(50_000),
+        ]) {
+            let html = render(&text, "T", "queues/budget").into_string();
+            assert!(html.contains("too large to format") && html.len() < 3 * text.len(), "{}", &text[..20]);
+        }
+        let report = "|a|b|c|\n|-|-|-|\n".to_owned() + &"|1|2|3|\n".repeat(20_000);
+        assert_eq!(body(&report).matches("<td>").count(), 60_000);
     }
 
     proptest! {

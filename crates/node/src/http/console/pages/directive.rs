@@ -33,9 +33,15 @@ pub(crate) async fn first(context: &Context) -> Read<Page> {
 
 pub(crate) async fn current(context: &Context) -> Read<Page> {
     let id = context.query.get("id").unwrap_or_default();
-    let Some(directive) = context.api.find(api_url(id)).await? else {
+    let mut found: Option<Directive> = context.api.find(api_url(id)).await?;
+    // Texts link to each other as files do, whether or not their ids have the ending.
+    if let (None, Some(stem)) = (&found, id.strip_suffix(".md")) {
+        found = context.api.find(api_url(stem)).await?;
+    }
+    let Some(directive) = found else {
         return missing(context, id, "There is no such directive, or it was retired.").await;
     };
+    let id = &directive.summary.id;
     let article = current_article(context, &directive).await?;
     Ok(Page::new(id, beside_tree(context, Selection { directive: id, revision: None }, &article).await?))
 }

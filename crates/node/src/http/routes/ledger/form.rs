@@ -9,12 +9,13 @@ use std::task::Poll;
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
+use http::header;
 use multer::{Constraints, Field, Multipart, SizeLimit};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::incoming_bytes::{PIECE_TIME_MAX, slow_body};
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, invalid};
 
 /// The most bytes of a field of a form that is no file.
 const FIELD_BYTES_MAX: u64 = 4 << 10;
@@ -82,6 +83,28 @@ fn in_portions(body: Body, allowance: Arc<AtomicUsize>) -> impl Stream<Item = st
     })
 }
 
+/// The text of a field. The library would replace bytes that are not UTF-8, and so change a name.
+pub(super) async fn text(field: Field<'_>) -> Result<String, ApiError> {
+    let charset = field.content_type().and_then(|kind| kind.get_param("charset"));
+    let is_utf8 = charset.is_none_or(|charset| charset == "utf-8");
+    let name = field.name().unwrap_or_default().to_owned();
+    let text = if is_utf8 {
+        String::from_utf8(in_time(field.bytes()).await?.into()).ok()
+    } else {
+        Some(in_time(field.text()).await?).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))
+    };
+    let text = text.ok_or_else(|| invalid(&name, "must be UTF-8"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// The name of a file. The library has none for one that is not UTF-8.
+pub(super) fn file_name(field: &Field<'_>) -> Result<Option<String>, ApiError> {
+    match field.headers().get(header::CONTENT_DISPOSITION).map(|value| str::from_utf8(value.as_bytes())) {
+        Some(Err(_)) => Err(invalid("file", "must have a name in UTF-8")),
+        _ => Ok(field.file_name().map(str::to_owned)),
+    }
+}
+
 /// Reads from a form, with a timeout.
 pub(super) async fn in_time<Value>(reading: impl Future<Output = multer::Result<Value>>) -> Result<Value, ApiError> {
     let read = timeout(PIECE_TIME_MAX, reading).await.map_err(|_| slow_body())?;
@@ -116,6 +139,21 @@ mod tests {
             come += portion.len();
         }
         assert_eq!(come, 1_000_000);
+    }
+
+    #[tokio::test]
+    async fn a_name_that_is_not_utf8_is_refused_unless_its_charset_is_given() {
+        let part = async |header: &[u8], value: &[u8]| {
+            let head = b"--x\r\nContent-Disposition: form-data; name=\"file\"";
+            let body = Body::from([head, header, b"\r\n\r\n", value, b"\r\n--x--\r\n"].concat());
+            Form::new(body, "x", [], "file").next_part().await.unwrap().unwrap()
+        };
+        assert_eq!(text(part(b"", "café".as_bytes()).await).await.unwrap(), "café");
+        assert_eq!(text(part(b"", b"caf\xe9").await).await.unwrap_err().kind(), Kind::InvalidField);
+        let latin = part(b"\r\nContent-Type: text/plain; charset=ISO-8859-1", b"caf\xe9").await;
+        assert_eq!(text(latin).await.unwrap(), "café");
+        assert_eq!(file_name(&part("; filename=\"café\"".as_bytes(), b"").await).unwrap().unwrap(), "café");
+        assert_eq!(file_name(&part(b"; filename=\"caf\xe9\"", b"").await).unwrap_err().kind(), Kind::InvalidField);
     }
 
     #[tokio::test]

@@ -19,7 +19,7 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
-use super::form::{Form, in_time};
+use super::form::{self, Form, in_time};
 use super::incoming_bytes::{blobs_of, check_quota, commit_blob, store};
 use super::packages::{event_of, known_package, package_in_path, read_package};
 use super::{Reading, Writing, not_found};
@@ -251,18 +251,18 @@ async fn uploaded(
     loop {
         let Some(field) = form.next_part().await? else { return Err(invalid("file", "is missing")) };
         match field.name() {
-            Some("relative_path") => path = Some(in_time(field.text()).await?),
-            Some("media_type") => kind = Some(in_time(field.text()).await?),
+            Some("relative_path") => path = Some(form::text(field).await?),
+            Some("media_type") => kind = Some(form::text(field).await?),
             Some("content_address") => {
-                let text = in_time(field.text()).await?;
+                let text = form::text(field).await?;
                 digest = Some(text.parse::<Digest>().map_err(|rule| invalid("content_address", rule))?);
             }
             Some("executable") => {
-                let text = in_time(field.text()).await?;
+                let text = form::text(field).await?;
                 is_executable = text.parse().map_err(|_| invalid("executable", "must be true or false"))?;
             }
             _ => {
-                let path = path.or_else(|| field.file_name().map(str::to_owned));
+                let path = if path.is_some() { path } else { form::file_name(&field)? };
                 let path = relative_path(path.ok_or_else(|| invalid("relative_path", "is missing"))?)?;
                 let kind = kind.or_else(|| field.content_type().map(ToString::to_string));
                 let media_type = media_type(kind.as_deref().unwrap_or("application/octet-stream"))?;
