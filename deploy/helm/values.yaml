@@ -12,7 +12,7 @@ image:
 # From 3 to 10.
 replicas: 3
 
-# The Secret with API tokens. Its key `tokens` is PLIMSOLL_TOKENS. The keys `admin` and `backup` each repeat the secret of a token with that scope.
+# The Secret with API tokens. Its key `tokens` has the form of PLIMSOLL_TOKENS. The keys `admin` and `backup` each repeat the secret of a token with that scope.
 tokensSecret: plimsoll-tokens
 
 tls:
@@ -53,6 +53,9 @@ backup:
 # release, with -plimsoll appended unless it contains plimsoll. With `auto`, hooks of Helm create the ConfigMap at the installation, and
 # delete it when the ledger is formed. With `manual` you do both: use that with `helm template` and Argo CD.
 bootstrap: auto
+
+# Whether `helm upgrade` stops while a pod is down, as it could stop a second voter. It needs `bootstrap: auto`.
+upgradeCheck: true
 
 restore:
   # The backups from which a new cluster starts: a `destination` of an earlier one.

@@ -23,7 +23,7 @@ BOOTSTRAP = "ConfigMap", f"{NAME}-bootstrap"
 
 ADMIN, BACKUP = f"admin-{TOKEN}", f"backup-{TOKEN}"
 TOKENS = {
-    "tokens": f"acme:{TOKEN}:read+write,operators:{ADMIN}:admin,operators:{BACKUP}:backup",
+    "tokens": f"acme:{TOKEN}:read+write,acme:{ADMIN}:read+admin:operators,operators:{BACKUP}:backup",
     "admin": ADMIN,
     "backup": BACKUP,
 }
@@ -49,7 +49,11 @@ def render(values):
 
 
 def pod_templates(manifests):
-    specs = {kind: manifest.get("spec", {}) for (kind, _), manifest in manifests.items()}
+    """By kind, but for the job that runs before an upgrade."""
+    specs = {
+        "Check" if name.endswith("-upgrade-check") else kind: manifest.get("spec", {})
+        for (kind, name), manifest in manifests.items()
+    }
     specs = {kind: spec["jobTemplate"]["spec"] if kind == "CronJob" else spec for kind, spec in specs.items()}
     return {kind: spec["template"] for kind, spec in specs.items() if "template" in spec}
 

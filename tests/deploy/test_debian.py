@@ -110,15 +110,20 @@ def assignments(text):
     return [tuple(line.split("=", 1)) for line in text.splitlines() if re.match(r"\w+=", line)]
 
 
-def start_unit(machine, name):
-    """Runs ExecStart with the user and the variables of the installed unit."""
+def start_unit(machine, name, setting="ExecStart", **given):
+    """Runs the commands of a setting with the user and the variables of the installed unit. Returns the last one."""
     lines = assignments(machine.file(f"/lib/systemd/system/{name}").read_text())
     unit = dict(lines)
     variables = dict(word.split("=", 1) for key, value in lines if key == "Environment" for word in shlex.split(value))
-    variables.update(assignments(machine.file(unit["EnvironmentFile"]).read_text()))
-    command = [re.sub(r"\$\{(\w+)}", lambda found: variables[found[1]], word) for word in unit["ExecStart"].split()]
-    user = f"--userspec={unit['User']}:{unit['Group']}"
-    return machine.start("chroot", user, machine.root, *command, variables=variables, umask=int(unit["UMask"], 8))
+    variables.update(assignments(machine.file(unit["EnvironmentFile"]).read_text()), **given)
+    if "RuntimeDirectory" in unit:
+        machine.run(f"install -d -m {unit['RuntimeDirectoryMode']} -o {unit['User']} /run/{unit['RuntimeDirectory']}")
+    user, process = f"--userspec={unit['User']}:{unit['Group']}", None
+    for line in [value for key, value in lines if key in [f"{setting}Pre", setting]]:
+        assert process is None or process.wait() == 0
+        command = [re.sub(r"\$\{(\w+)}", lambda found: variables[found[1]], word) for word in shlex.split(line)]
+        process = machine.start("chroot", user, machine.root, *command, variables=variables, umask=int(unit["UMask"], 8))
+    return process
 
 
 def start_node(machine):
@@ -204,6 +209,15 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     machine.run("install -d -o plimsoll /srv/other; echo BACKUP_DESTINATION=/srv/other >> /etc/plimsoll/backup.env")
     assert start_unit(machine, "plimsoll-backup.service").wait() == 0
     assert machine.run("ls /srv/other") != ""
+
+    # The operator's token reaches the packages of the tenant, and a reload revokes the token of its clients.
+    machine.run(". /etc/plimsoll/acme.env; plimsoll push /etc/skel --producer ci --subject leak > /tmp/pushed")
+    machine.run(". /etc/plimsoll/admin.env; plimsoll package $(cut -d ' ' -f 1 /tmp/pushed) --delete")
+    machine.run("sed -i 's/=acme:[^,]*,/=/' /etc/plimsoll/tokens.env")
+    node = machine.run("pgrep -u plimsoll -x plimsoll").strip()
+    assert start_unit(machine, "plimsoll.service", "ExecReload", MAINPID=node).wait() == 0
+    until("the token is refused", lambda: machine.attempt(". /etc/plimsoll/acme.env; plimsoll get spec-1")[0] == 2)
+    machine.run(". /etc/plimsoll/admin.env; plimsoll get spec-1")
 
 
 def test_an_upgrade_keeps_tokens_and_settings_and_a_purge_keeps_data(machine, packages):

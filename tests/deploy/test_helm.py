@@ -196,7 +196,10 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
         assert '"level":"INFO"' in cluster.log(PODS[0], "plimsoll").read_text(), "the value `config` has no effect"
 
         # An upgrade replaces a pod, and runs the job again.
+        succeeds(cluster.start_job("Check"))
         cluster.stop_node(PODS[2])
+        assert cluster.start_job("Check").wait(PATIENCE_S) == 1
+        assert f"{PODS[2]}, so an upgrade could stop a second voter" in cluster.log("check", "check").read_text()
         succeeds(cluster.start_init(PODS[2]))
         cluster.start_node(PODS[2])
         cluster.wait_for_probes(PODS[2])
@@ -238,6 +241,8 @@ def restores_once(cluster):
     for folder in [data, data / "restoring", data / "restoring/fjall"]:
         folder.mkdir()
         os.chown(folder, spec["securityContext"]["runAsUser"], -1)
+    (data / "restoring/made-by-plimsoll-restore").touch()
+    os.chown(data / "restoring/made-by-plimsoll-restore", spec["securityContext"]["runAsUser"], -1)
 
     job = cluster.start_job("Job")
     inits = [cluster.start_init(pod) for pod in PODS]

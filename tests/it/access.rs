@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use plimsoll_tests::cli::{finish, text};
-use plimsoll_tests::node::{Start, binary};
+use plimsoll_tests::cli::{Background, command, finish, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::{Start, TOKEN, binary};
 use plimsoll_tests::trace::transition;
 
 use crate::packages::{create, node, upload};
@@ -61,4 +62,31 @@ fn projections_can_be_open_and_nothing_else() {
         }
         assert!(node.stop().success());
     }
+}
+
+#[test]
+fn a_reload_revokes_a_token_with_its_streams_and_can_close_the_metrics() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, log) = (folder.path().join("tokens"), folder.path().join("log"));
+    fs::write(&file, format!("\u{feff}# For the tests.\r\nacme:{TOKEN}\r\nacme:leaked\r\n")).unwrap();
+    let node =
+        Start::on(&folder.path().join("data")).arguments(&["--tokens-file", text(&file)]).log_to(&log).start().unwrap();
+    let status = |path: &str, secret: &str| {
+        node.send("GET", path, &[("authorization", &format!("Bearer {secret}"))], b"").status
+    };
+    let mut watch = Background::start(command(&node.url, &["--token", "leaked", "watch"]));
+    until("the client watches", || node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n"));
+
+    fs::write(&file, "acme:not a secret").unwrap();
+    node.signal("HUP");
+    until("the mistake is logged", || fs::read_to_string(&log).unwrap().contains("keeps the API tokens"));
+    assert_eq!(status("/projections", "leaked"), 200);
+
+    // Without a signal, as Kubernetes does it.
+    fs::write(&file, format!("acme:{TOKEN},new:fresh,operators:scraper:metrics")).unwrap();
+    until("the token is revoked", || status("/projections", "leaked") == 401);
+    assert_eq!(watch.wait().code(), Some(2));
+    assert_eq!(status("/projections", "fresh"), 200);
+    assert_eq!(["leaked", TOKEN, "scraper"].map(|secret| status("/metrics", secret)), [401, 403, 200]);
+    assert_eq!(status("/projections", "scraper"), 403);
 }

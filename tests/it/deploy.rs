@@ -72,7 +72,7 @@ fn the_unit_and_the_container_fit_what_they_run() {
     assert!(of_unit("LimitNOFILE").parse::<usize>().unwrap() > 2 * config.connections_max);
     assert_eq!(config.data_dir.to_str(), Some(format!("/var/lib/{}", of_unit("StateDirectory")).as_str()));
     let start = of_unit("ExecStart").strip_prefix("/usr/local/bin/plimsoll serve --config ").unwrap();
-    assert_eq!(start, "/etc/plimsoll/plimsoll.toml");
+    assert_eq!(start, format!("/etc/plimsoll/plimsoll.toml --tokens-file /run/{}/tokens", of_unit("RuntimeDirectory")));
     assert_eq!(config.tls.unwrap().to_str(), Some("/etc/plimsoll/tls"));
     assert!(!of_unit("Wants").contains("time-wait-sync"), "it may wait for ever");
 

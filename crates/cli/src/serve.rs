@@ -6,7 +6,8 @@
 use std::ffi::OsString;
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use clap::error::ErrorKind;
@@ -18,7 +19,7 @@ use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError}
 use plimsoll_node::validation::ValidationSetup;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 
 use crate::descriptors;
@@ -35,10 +36,19 @@ const FILE_VARIABLE: &str = "PLIMSOLL_CONFIG";
 const RESTORED: &str = "restored";
 const RESTORED_VARIABLE: &str = "PLIMSOLL_RESTORED";
 
+/// The flag for a file that takes the place of [`TOKENS_VARIABLE`].
+const TOKENS_FILE: &str = "tokens-file";
+const TOKENS_FILE_VARIABLE: &str = "PLIMSOLL_TOKENS_FILE";
+const TOKENS_VARIABLE: &str = "PLIMSOLL_TOKENS";
+
+/// How often that file is read. Kubernetes changes it without a signal.
+const TOKENS_FILE_INTERVAL: Duration = Duration::from_secs(5);
+
 /// What `serve` takes.
 #[derive(Debug, Clone)]
 pub(crate) struct ServeArguments {
     file: Option<PathBuf>,
+    tokens_file: Option<PathBuf>,
     flags: Vec<(&'static str, String)>,
     is_restored: bool,
 }
@@ -51,6 +61,12 @@ impl Args for ServeArguments {
             .value_parser(clap::value_parser!(PathBuf))
             .env(FILE_VARIABLE)
             .help("Configuration file in TOML. Its keys are the settings, such as data_dir for --data-dir, and secrets such as [[tokens]].");
+        let tokens_file = Arg::new(TOKENS_FILE)
+            .long(TOKENS_FILE)
+            .value_name("FILE")
+            .value_parser(clap::value_parser!(PathBuf))
+            .env(TOKENS_FILE_VARIABLE)
+            .help("File with the API tokens, in place of PLIMSOLL_TOKENS. One token on each line. A change takes effect within 5 seconds.");
         let restored = Arg::new(RESTORED)
             .long(RESTORED)
             .env(RESTORED_VARIABLE)
@@ -60,7 +76,7 @@ impl Args for ServeArguments {
                 "Start on a data directory that was restored from a backup. The votes in a backup are outdated, so the node joins the \
                  ledger as a new voter. Use it for the first start only.",
             );
-        SETTING_GROUPS.iter().fold(command.arg(file).arg(restored), |command, group| {
+        SETTING_GROUPS.iter().fold(command.arg(file).arg(tokens_file).arg(restored), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
             command.args(settings.map(|setting| flag(setting).help_heading(group.heading)))
         })
@@ -94,7 +110,8 @@ impl FromArgMatches for ServeArguments {
         };
         let flags = flags.filter_map(|setting| Some((setting.key, given(setting)?)));
         let is_restored = matches.get_flag(RESTORED);
-        Ok(Self { file: matches.get_one(FILE).cloned(), flags: flags.collect(), is_restored })
+        let [file, tokens_file] = [FILE, TOKENS_FILE].map(|name| matches.get_one(name).cloned());
+        Ok(Self { file, tokens_file, flags: flags.collect(), is_restored })
     }
 
     fn update_from_arg_matches(&mut self, _: &ArgMatches) -> Result<(), clap::Error> {
@@ -119,7 +136,7 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     }
     descriptors::provide(&mut config)?;
     own_files::keep(&config.data_dir);
-    let served = runtime.block_on(run(&config, arguments.is_restored, &telemetry, printer));
+    let served = runtime.block_on(run(&config, (arguments, &variables), &telemetry, printer));
     telemetry.end(&served);
     served
 }
@@ -127,14 +144,53 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
 fn load(arguments: &ServeArguments, variables: &[(String, String)]) -> Result<Config, Failure> {
     let file = match &arguments.file {
         None => None,
-        Some(path) => {
-            let text = fs::read_to_string(path)
-                .map_err(|error| Failure::Config { detail: format!("cannot read {}: {error}", path.display()) })?;
-            Some((path.clone(), text))
-        }
+        Some(path) => Some((path.clone(), read(path)?)),
     };
-    let sources = Sources { file, variables: variables.to_vec(), flags: arguments.flags.clone() };
-    Config::load(&sources).map_err(|error| Failure::Config { detail: error.to_string() })
+    let mut variables = variables.to_vec();
+    if let Some(path) = &arguments.tokens_file {
+        let text = read(path)?;
+        let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.trim_start().starts_with('#'));
+        variables.retain(|(name, _)| name != TOKENS_VARIABLE);
+        variables.push((TOKENS_VARIABLE.to_owned(), lines.collect::<Vec<_>>().join(",")));
+    }
+    let sources = Sources { file, variables, flags: arguments.flags.clone() };
+    Config::load(&sources).map_err(|error| {
+        let detail = match &arguments.tokens_file {
+            Some(path) => error.to_string().replace(&format!("{TOKENS_VARIABLE}:"), &format!("{}:", path.display())),
+            None => error.to_string(),
+        };
+        Failure::Config { detail }
+    })
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    fs::read_to_string(path)
+        .map_err(|error| Failure::Config { detail: format!("cannot read {}: {error}", path.display()) })
+}
+
+/// Gives the node the API tokens that the settings have now.
+fn reload_tokens(node: &RunningNode, arguments: &ServeArguments, variables: &[(String, String)]) {
+    match load(arguments, variables) {
+        Ok(config) => node.set_tokens(config.tokens),
+        Err(error) => {
+            tracing::error!(
+                error = error.summary(),
+                "the settings are not valid, so the node keeps the API tokens that it has"
+            );
+        }
+    }
+}
+
+/// Returns when the file differs from what was `seen` of it.
+async fn changed(file: Option<&Path>, seen: &mut Option<blake3::Hash>) {
+    let Some(file) = file else { return std::future::pending().await };
+    loop {
+        sleep(TOKENS_FILE_INTERVAL).await;
+        let now = fs::read(file).ok().map(|bytes| blake3::hash(&bytes));
+        if std::mem::replace(seen, now) != now {
+            return;
+        }
+    }
 }
 
 /// The variables of the process. One of ours that is not Unicode is refused: it was meant to say something.
@@ -155,24 +211,31 @@ fn variables(all: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(Str
     Ok(variables)
 }
 
-async fn run(config: &Config, is_restored: bool, telemetry: &Telemetry, printer: &mut Printer) -> Result<(), Failure> {
+async fn run(
+    config: &Config,
+    (arguments, variables): (&ServeArguments, &[(String, String)]),
+    telemetry: &Telemetry,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let mut signals = Signals::new().context("cannot handle signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot handle signals")?;
-    let mut node = start(config, is_restored, telemetry).await.map_err(|error| failure(&error))?;
+    let mut node = start(config, arguments.is_restored, telemetry).await.map_err(|error| failure(&error))?;
     // A program that started the node on port 0 needs the URL; the log is for the operator.
     let url = node.url();
     printer.answer(&json!({"url": url}), || format!("serving at {url}"))?;
     printer.flush()?;
+    let mut seen = None;
     // What has ended by itself is stopped too, for the rest of it.
     let told = loop {
         tokio::select! {
             biased;
             name = signals.next() => break Some(name),
             _ = hangup.recv() => {
-                tracing::info!("SIGHUP: looking at the certificates; settings are read at the start alone");
+                tracing::info!("SIGHUP: reloading the certificates and the API tokens; other settings need a restart");
                 node.reload();
-                continue;
+                reload_tokens(&node, arguments, variables);
             }
+            () = changed(arguments.tokens_file.as_deref(), &mut seen) => reload_tokens(&node, arguments, variables),
             () = node.ended() => break None,
         }
     };
@@ -330,8 +393,12 @@ mod tests {
     #[test]
     fn a_file_that_is_not_there_is_a_matter_of_configuration() {
         let parent = tempfile::tempdir().unwrap();
-        let arguments =
-            ServeArguments { file: Some(parent.path().join("none.toml")), flags: Vec::new(), is_restored: false };
+        let arguments = ServeArguments {
+            file: Some(parent.path().join("none.toml")),
+            tokens_file: None,
+            flags: Vec::new(),
+            is_restored: false,
+        };
         let failure = load(&arguments, &[]).unwrap_err();
         assert!(matches!(&failure, Failure::Config { detail } if detail.contains("none.toml")), "{failure:?}");
     }

@@ -7,6 +7,7 @@
 //!
 //! It does not know users, and it does not slow down guessing: a secret is expected to be a random one.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -16,6 +17,7 @@ use plimsoll_domain::ledger::Actor;
 use plimsoll_wire::problem::Kind;
 use subtle::{Choice, ConditionallySelectable, ConstantTimeEq};
 use thiserror::Error;
+use tokio::sync::watch;
 
 use crate::http::error::ApiError;
 
@@ -28,7 +30,9 @@ pub const SECRET_BYTES_MAX: usize = 256;
 /// A secret of fewer bytes can be guessed, even one that is random.
 const SECRET_BYTES_SAFE: usize = 16;
 
-const BACKUP: &str = "backup";
+/// The scopes that are about all tenants, with their bits. They are no [`Scope`], which is about the token's own tenant.
+const BACKUP: (&str, u8) = ("backup", 8);
+const METRICS: (&str, u8) = ("metrics", 16);
 
 /// A permission that a request needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,8 +72,10 @@ impl Scopes {
     /// The default: to read and to write.
     pub const READ_WRITE: Self = Self(Scope::Read.bit() | Scope::Write.bit());
 
-    /// The scope `backup`: to read the data of all tenants. It is no [`Scope`], as it is not about the token's own tenant.
-    const BACKUP: u8 = 8;
+    /// The name and the bit of each scope.
+    fn all() -> impl Iterator<Item = (&'static str, u8)> {
+        Scope::ALL.into_iter().map(|scope| (scope.name(), scope.bit())).chain([BACKUP, METRICS])
+    }
 
     /// Whether a scope is among them.
     #[must_use]
@@ -80,8 +86,8 @@ impl Scopes {
 
 impl fmt::Debug for Scopes {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = Scope::ALL.into_iter().filter(|scope| self.contains(*scope)).map(Scope::name);
-        formatter.debug_set().entries(names.chain((self.0 & Self::BACKUP != 0).then_some(BACKUP))).finish()
+        let names = Self::all().filter(|(_, bit)| self.0 & bit != 0).map(|(name, _)| name);
+        formatter.debug_set().entries(names).finish()
     }
 }
 
@@ -92,8 +98,8 @@ impl FromStr for Scopes {
     fn from_str(text: &str) -> Result<Self, TokenRule> {
         let mut bits = 0;
         for name in text.split('+') {
-            let scope = Scope::ALL.into_iter().find(|scope| scope.name() == name).map(Scope::bit);
-            bits |= scope.or((name == BACKUP).then_some(Self::BACKUP)).ok_or(TokenRule::Scopes)?;
+            let (_, bit) = Self::all().find(|(known, _)| *known == name).ok_or(TokenRule::Scopes)?;
+            bits |= bit;
         }
         Ok(Self(bits))
     }
@@ -115,7 +121,7 @@ pub enum TokenRule {
     #[error("its name {0}")]
     Name(TextRule),
     /// A scope is unknown.
-    #[error("its scopes must be read, write, admin or backup, joined by +")]
+    #[error("its scopes must be read, write, admin, backup or metrics, joined by +")]
     Scopes,
 }
 
@@ -184,6 +190,11 @@ impl BearerToken {
         &self.tenant
     }
 
+    /// Whether it has a scope that is about its own tenant.
+    fn is_of_its_tenant(&self) -> bool {
+        Scope::ALL.into_iter().any(|scope| self.scopes.contains(scope))
+    }
+
     /// Whether another token has the same secret.
     #[must_use]
     pub fn has_secret_of(&self, other: &Self) -> bool {
@@ -211,6 +222,13 @@ impl FromStr for BearerToken {
             _ => Err(TokenRule::Form),
         }
     }
+}
+
+/// The tenant of the tokens, if they all have the same one. Those only for backups or metrics count if there is no other.
+pub(crate) fn only_tenant(tokens: &[BearerToken]) -> Option<&TenantId> {
+    let has_others = tokens.iter().any(BearerToken::is_of_its_tenant);
+    let mut tenants = tokens.iter().filter(|token| token.is_of_its_tenant() == has_others).map(BearerToken::tenant);
+    tenants.next().filter(|first| tenants.all(|tenant| tenant == *first))
 }
 
 /// The secret of the console sessions of a token. It is the same at all nodes, and the token cannot be recovered from it.
@@ -243,21 +261,23 @@ impl Caller {
     }
 }
 
-/// The API tokens of a node, and the tenants that allow anonymous reads.
-#[derive(Debug)]
+/// The API tokens of a node, and the tenants that allow anonymous reads. Clones share the tokens.
+#[derive(Debug, Clone)]
 pub(crate) struct Access {
-    tokens: Box<[BearerToken]>,
+    tokens: watch::Sender<Vec<BearerToken>>,
     anonymous: Option<TenantId>,
     anonymous_projections: Option<TenantId>,
-    /// The token of requests that have none.
-    guest: Option<BearerToken>,
+    /// Whether it takes the secrets of sessions in place of those of tokens.
+    is_of_sessions: bool,
 }
 
 impl Access {
     /// Knows the tokens; `anonymous` is the tenant that a read without a token sees, where that is allowed.
     pub(crate) fn new(tokens: Vec<BearerToken>, anonymous: Option<TenantId>) -> Self {
-        assert!(tokens.len() <= TOKENS_MAX, "{} tokens are known; the configuration allows fewer", tokens.len());
-        Self { tokens: tokens.into(), anonymous, anonymous_projections: None, guest: None }
+        let access =
+            Self { tokens: watch::Sender::default(), anonymous, anonymous_projections: None, is_of_sessions: false };
+        access.set_tokens(tokens);
+        access
     }
 
     /// The same, where reads of projections without a token see this tenant, if no tenant is open as a whole.
@@ -267,21 +287,42 @@ impl Access {
 
     /// The access of the console: it takes the secrets of sessions in place of those of tokens, and allows no write.
     pub(crate) fn of_sessions(&self) -> Self {
-        let session = |token: &BearerToken| BearerToken {
-            digest: token.session_digest,
-            scopes: Scopes(token.scopes.0 & !Scope::Write.bit()),
-            ..token.clone()
-        };
-        Self {
-            tokens: self.tokens.iter().map(session).collect(),
-            anonymous: self.anonymous.clone(),
-            anonymous_projections: self.anonymous_projections.clone(),
-            guest: self.tokens.iter().find(|token| token.is_for_console_guests).map(session),
+        Self { is_of_sessions: true, ..self.clone() }
+    }
+
+    /// Replaces the tokens. Returns whether they have changed.
+    pub(crate) fn set_tokens(&self, tokens: Vec<BearerToken>) -> bool {
+        assert!(tokens.len() <= TOKENS_MAX, "{} tokens are known; the configuration allows fewer", tokens.len());
+        self.tokens.send_if_modified(|known| std::mem::replace(known, tokens) != *known)
+    }
+
+    /// Returns once the credentials of a request have lost the right to read. Streams end then.
+    pub(crate) fn revoked(&self, headers: &HeaderMap) -> impl Future<Output = ()> + Send + use<> {
+        let credentials = headers.get(header::AUTHORIZATION).map(|value| (header::AUTHORIZATION, value.clone()));
+        let (access, headers) = (self.clone(), HeaderMap::from_iter(credentials));
+        let mut changes = self.tokens.subscribe();
+        let admitted = access.authorize_projections(&headers).ok();
+        async move {
+            while admitted.is_some() && access.authorize_projections(&headers).ok() == admitted {
+                changes.changed().await.expect("`access` is a sender");
+            }
         }
     }
 
-    pub(crate) const fn admits_guests(&self) -> bool {
-        self.guest.is_some()
+    /// The tenants that a request can speak for.
+    pub(crate) fn tenants(&self) -> BTreeSet<TenantId> {
+        let tokens = self.tokens.borrow();
+        let of_tokens = tokens.iter().map(BearerToken::tenant);
+        of_tokens.chain(&self.anonymous).chain(&self.anonymous_projections).cloned().collect()
+    }
+
+    pub(crate) fn admits_guests(&self) -> bool {
+        self.guest().is_some()
+    }
+
+    /// The token of requests that have none.
+    fn guest(&self) -> Option<BearerToken> {
+        self.tokens.borrow().iter().find(|token| self.is_of_sessions && token.is_for_console_guests).cloned()
     }
 
     /// Authorizes a request for `scope`, on all data of its tenant.
@@ -306,7 +347,7 @@ impl Access {
 
     /// Returns the tenant and the holder of the request's token, if the token has `scope`.
     pub(crate) fn identify(&self, headers: &HeaderMap, scope: Scope) -> Result<(TenantId, Actor), ApiError> {
-        self.token(headers, scope).map(|token| (token.tenant.clone(), token.actor.clone()))
+        self.token(headers, scope).map(|token| (token.tenant, token.actor))
     }
 
     /// Authorizes a request that any token may make.
@@ -316,19 +357,32 @@ impl Access {
 
     /// Authorizes a request that reads the data of all tenants.
     pub(crate) fn authorize_backup(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        let is_allowed = self.known_token(headers)?.scopes.0 & Scopes::BACKUP != 0;
-        if is_allowed { Ok(()) } else { Err(forbidden(BACKUP)) }
+        self.token_with(headers, BACKUP).map(drop)
     }
 
-    fn token(&self, headers: &HeaderMap, scope: Scope) -> Result<&BearerToken, ApiError> {
+    /// Authorizes a request for the metrics. They are open while no token has their scope.
+    pub(crate) fn authorize_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        if self.has_open_metrics() { Ok(()) } else { self.token_with(headers, METRICS).map(drop) }
+    }
+
+    pub(crate) fn has_open_metrics(&self) -> bool {
+        self.tokens.borrow().iter().all(|token| token.scopes.0 & METRICS.1 == 0)
+    }
+
+    fn token(&self, headers: &HeaderMap, scope: Scope) -> Result<BearerToken, ApiError> {
+        self.token_with(headers, (scope.name(), scope.bit()))
+    }
+
+    fn token_with(&self, headers: &HeaderMap, (name, bit): (&'static str, u8)) -> Result<BearerToken, ApiError> {
         let token = self.known_token(headers)?;
-        if token.scopes.contains(scope) { Ok(token) } else { Err(forbidden(scope.name())) }
+        let is_allowed = token.scopes.0 & bit != 0 && !(self.is_of_sessions && bit == Scope::Write.bit());
+        if is_allowed { Ok(token) } else { Err(forbidden(name)) }
     }
 
-    fn known_token(&self, headers: &HeaderMap) -> Result<&BearerToken, ApiError> {
+    fn known_token(&self, headers: &HeaderMap) -> Result<BearerToken, ApiError> {
         let Some(authorization) = headers.get(header::AUTHORIZATION) else {
             let detail = "send a token: Authorization: Bearer <token>";
-            return self.guest.as_ref().ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
+            return self.guest().ok_or_else(|| unauthenticated(detail, "Bearer realm=\"plimsoll\""));
         };
         let Some(secret) = bearer(authorization) else {
             let detail = "the header Authorization must be: Bearer <token>";
@@ -340,14 +394,15 @@ impl Access {
     }
 
     /// Compares with every token, whether or not one was found already.
-    fn find(&self, secret: &[u8]) -> Option<&BearerToken> {
-        let digest = blake3::hash(secret);
+    fn find(&self, secret: &[u8]) -> Option<BearerToken> {
+        let (digest, tokens) = (blake3::hash(secret), self.tokens.borrow());
         let mut found = 0_u32;
-        for (place, token) in (1_u32..).zip(&self.tokens) {
-            let equal: Choice = digest.as_bytes().ct_eq(&token.digest);
+        for (place, token) in (1_u32..).zip(tokens.iter()) {
+            let known = if self.is_of_sessions { &token.session_digest } else { &token.digest };
+            let equal: Choice = digest.as_bytes().ct_eq(known);
             found.conditional_assign(&place, equal);
         }
-        self.tokens.get(usize::try_from(found).ok()?.checked_sub(1)?)
+        tokens.get(usize::try_from(found).ok()?.checked_sub(1)?).cloned()
     }
 }
 
@@ -374,6 +429,16 @@ fn forbidden(scope: &'static str) -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_for_backups_or_metrics_is_no_second_tenant() {
+        let only = |tokens: &[&str]| {
+            only_tenant(&Vec::from_iter(tokens.iter().map(|text| text.parse().unwrap()))).map(TenantId::to_string)
+        };
+        assert_eq!(only(&["operators:a:backup+metrics", "acme:b"]).unwrap(), "acme");
+        assert_eq!(only(&["operators:a:backup"]).unwrap(), "operators");
+        assert_eq!(only(&["operators:a:admin", "acme:b"]), None);
+    }
 
     fn access(tokens: &str, anonymous: Option<&str>) -> Access {
         let tokens = tokens.split(',').filter(|text| !text.is_empty()).map(|text| text.parse().unwrap()).collect();

@@ -30,7 +30,7 @@ use thiserror::Error;
 use settings::MIB;
 pub use settings::{SEEDS_MAX, SETTING_GROUPS, SETTINGS, Setting, SettingGroup};
 
-use crate::access::{BearerToken, TOKENS_MAX};
+use crate::access::{BearerToken, TOKENS_MAX, only_tenant};
 use crate::github::GithubOptions;
 pub use crate::node_options::CorsOrigins;
 use crate::node_options::NodeOptions;
@@ -445,8 +445,8 @@ impl Config {
         match read {
             AnonRead::Nothing => None,
             AnonRead::Tenant(tenant) => Some(tenant.clone()),
-            AnonRead::OnlyTenant => match self.tokens.first() {
-                Some(token) => Some(token.tenant().clone()),
+            AnonRead::OnlyTenant => match only_tenant(&self.tokens) {
+                Some(tenant) => Some(tenant.clone()),
                 None => Some(TenantId::parse(LONE_TENANT).expect("a tenant's name is of these letters")),
             },
         }
@@ -473,11 +473,6 @@ impl Config {
     }
 }
 
-/// The tenant of the tokens, if they all have the same one.
-fn only_tenant(tokens: &[BearerToken]) -> Option<&TenantId> {
-    tokens.first().map(BearerToken::tenant).filter(|tenant| tokens.iter().all(|token| token.tenant() == *tenant))
-}
-
 /// The variables that look like settings but are not: perhaps they are misspelt.
 #[must_use]
 pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
@@ -488,7 +483,7 @@ pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'
 
 /// Variables that are not the node's, and not wrong: what the command line takes besides settings, and what Kubernetes
 /// sets for a service named `plimsoll`.
-const OTHER_VARIABLES: [&str; 6] = ["CONFIG", "RESTORED", "URL", "TOKEN", "PORT", "SERVICE"];
+const OTHER_VARIABLES: [&str; 7] = ["CONFIG", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
 
 fn is_unknown(name: &str) -> bool {
     let Some(rest) = name.strip_prefix(VARIABLE_PREFIX) else { return false };

@@ -11,7 +11,7 @@ mod peers;
 mod text_format;
 mod validation;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -58,7 +58,6 @@ pub(crate) struct Metrics {
     connections: Arc<AtomicU64>,
     streams: Arc<AtomicU64>,
     waiters: Arc<AtomicU64>,
-    tenants: Vec<TenantId>,
     pub(crate) github: Arc<GithubMetrics>,
     pub(crate) grpc: GrpcMetrics,
     webhooks: Vec<Arc<Webhook>>,
@@ -121,12 +120,8 @@ impl Drop for Open {
 }
 
 impl Metrics {
-    /// Creates the counters of the routes, each a method and a path as the router matches it. The usage of `tenants` is reported.
-    pub(crate) fn new(
-        node: NodeId,
-        routes: impl IntoIterator<Item = (Method, String)>,
-        tenants: impl IntoIterator<Item = TenantId>,
-    ) -> Self {
+    /// Creates the counters of the routes, each a method and a path as the router matches it.
+    pub(crate) fn new(node: NodeId, routes: impl IntoIterator<Item = (Method, String)>) -> Self {
         let mut requests = Vec::new();
         let mut by_path: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for (method, path) in routes {
@@ -149,7 +144,6 @@ impl Metrics {
             connections: Arc::default(),
             streams: Arc::default(),
             waiters: Arc::default(),
-            tenants: tenants.into_iter().collect(),
             github: Arc::default(),
             grpc: GrpcMetrics::default(),
             webhooks: Vec::new(),
@@ -199,6 +193,15 @@ impl Metrics {
     /// Counts a request that waits for a change until the result is dropped.
     pub(crate) fn waiter(&self) -> Open {
         Open::new(&self.waiters)
+    }
+
+    /// Renders how much each tenant has stored.
+    pub(crate) fn render_tenants(text: &mut String, projections: &Projections, tenants: &BTreeSet<TenantId>) {
+        let usages: Vec<_> = tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
+        gauge(text, "plimsoll_tenant_bytes", "Size of the tenant's stored transitions, without indexes.")
+            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
+        gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
+            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
     }
 
     /// Renders the metrics of requests, store and cluster. Values that cannot be read are `NaN`.
@@ -301,11 +304,6 @@ impl Metrics {
             "1 while the store refuses writes because its disk fails, is full, or hangs.",
         )
         .value(u8::from(projections.failure().is_some()));
-        let usages: Vec<_> = self.tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
-        gauge(text, "plimsoll_tenant_bytes", "Size of the tenant's stored transitions, without indexes.")
-            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
-        gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
-            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
         gauge(text, "plimsoll_waiters", "Requests that wait for a projection to change.").value(load(&self.waiters));
         gauge(text, "plimsoll_write_queue_requests", "Writes that wait for the disk.")
             .value(projections.queue_length());
@@ -359,7 +357,7 @@ mod tests {
         let (app, _writer) = App::in_memory();
         let tenant = TenantId::parse("a").unwrap();
         let routes = [(Method::GET, "/x/{id}".to_owned()), (Method::POST, "/x/{id}".to_owned())];
-        let metrics = Metrics::new(NodeId::new(7), routes, [tenant]);
+        let metrics = Metrics::new(NodeId::new(7), routes);
         let second = Some(Duration::from_secs(1));
         metrics.at(metrics.index_of(&Method::GET, "/x/a")).answered(StatusCode::OK, second);
         metrics.at(metrics.index_of(&Method::HEAD, "/x/a")).answered(StatusCode::NOT_MODIFIED, second);
@@ -368,7 +366,8 @@ mod tests {
         metrics.at(metrics.index_of(&Method::POST, "/x/a")).answered(StatusCode::GATEWAY_TIMEOUT, None);
         metrics.refused(&Problem::new(Kind::DiskFull, ""));
         let waiter = metrics.waiter();
-        let text = metrics.render(&app.projections, Some(5), None, 2);
+        let mut text = metrics.render(&app.projections, Some(5), None, 2);
+        Metrics::render_tenants(&mut text, &app.projections, &BTreeSet::from([tenant]));
         has(&text, r#"plimsoll_http_requests_total{method="GET",route="/x/{id}",status="2xx"} 1"#);
         has(&text, r#"plimsoll_http_requests_total{method="GET",route="/x/{id}",status="3xx"} 1"#);
         has(&text, r#"plimsoll_http_requests_total{method="POST",route="/x/{id}",status="5xx"} 0"#);
@@ -390,7 +389,7 @@ mod tests {
     #[test]
     fn two_nodes_count_apart() {
         let (app, _writer) = App::in_memory();
-        let [one, other] = [1, 2].map(|number| Metrics::new(NodeId::new(number), [], []));
+        let [one, other] = [1, 2].map(|number| Metrics::new(NodeId::new(number), []));
         let _connection = one.connection();
         has(&one.render(&app.projections, None, None, 0), "plimsoll_http_connections 1");
         has(&other.render(&app.projections, None, None, 0), "plimsoll_http_connections 0");

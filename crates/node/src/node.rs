@@ -7,14 +7,14 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
 use plimsoll_cluster::net::Network;
-use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::options::{Options, WallClock};
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
-use crate::access::{Access, BearerToken};
+use crate::access::Access;
 use crate::environment::{Environment, Listener};
 use crate::grpc::server::GrpcServer;
 use crate::http;
@@ -74,8 +74,8 @@ impl Node {
         let (files, others) = ((kept, environment.bucket, environment.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
-        let ((routes, description), tenants) = (http::openapi::described_routes(), tenants(&options));
-        let metrics = Metrics::new(identity.node, http::measured(&description), tenants.clone());
+        let (routes, description) = http::openapi::described_routes();
+        let metrics = Metrics::new(identity.node, http::measured(&description));
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -87,7 +87,7 @@ impl Node {
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
-            rate_limits: RateLimits::new(tenants, options.rate),
+            rate_limits: RateLimits::new(options.rate),
             github: options.github,
             packages: options.packages,
             queues,
@@ -110,6 +110,7 @@ impl Node {
             format: projections.format(),
             draining: Arc::clone(&server.app.draining),
             program: Arc::clone(&server.app.requests.program),
+            access: server.app.access.clone(),
             https: environment.https,
             stop,
             server: ServerTask::spawn(serve(environment.listener, server, grpc, options.connections_max)),
@@ -213,16 +214,6 @@ fn store_options(options: &NodeOptions, environment: &Environment) -> Options {
         wall_clock: Arc::clone(&environment.wall_clock),
         free_bytes: Arc::clone(&environment.free_bytes),
     }
-}
-
-/// Every tenant a request can speak for, once.
-fn tenants(options: &NodeOptions) -> Vec<TenantId> {
-    let of_tokens = options.tokens.iter().map(BearerToken::tenant);
-    let mut tenants: Vec<TenantId> =
-        of_tokens.chain(&options.anonymous).chain(&options.anonymous_projections).cloned().collect();
-    tenants.sort_unstable();
-    tenants.dedup();
-    tenants
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! Rate limits: a token bucket for each tenant, by the generic cell rate algorithm.
 //!
-//! The tenants are those of the configuration, so the buckets are made once and nothing grows. Requests without a token have one bucket
+//! Only a tenant with an API token gets a bucket, so clients cannot make them grow. Requests without a token have one bucket
 //! more, so that they leave the tenant its rate. A limit is one node's: nodes do not tell each other what they have let through.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use governor::clock::Clock;
@@ -46,31 +47,31 @@ type Bucket = RateLimiter<NotKeyed, InMemoryState, RuntimeClock, NoOpMiddleware<
 /// The buckets of all tenants.
 #[derive(Debug)]
 pub(crate) struct RateLimits {
-    buckets: BTreeMap<TenantId, Bucket>,
-    /// That of all requests without a token; `None` where there is no rate.
-    anonymous: Option<Bucket>,
+    /// That of `None` is for all requests without a token.
+    buckets: Mutex<BTreeMap<Option<TenantId>, Arc<Bucket>>>,
+    quota: Option<Quota>,
     clock: RuntimeClock,
-    burst: NonZeroU32,
 }
 
 impl RateLimits {
-    /// A bucket for each of `tenants`; none at all where there is no `rate`.
-    pub(crate) fn new(tenants: impl IntoIterator<Item = TenantId>, rate: Option<Rate>) -> Self {
-        let clock = RuntimeClock { start: Instant::now() };
-        let Some(rate) = rate else {
-            return Self { buckets: BTreeMap::new(), anonymous: None, clock, burst: NonZeroU32::MIN };
-        };
-        let quota = Quota::per_second(rate.per_second).allow_burst(rate.burst);
-        let bucket = || Bucket::direct_with_clock(quota, clock.clone());
-        let buckets = tenants.into_iter().map(|tenant| (tenant, bucket())).collect();
-        Self { buckets, anonymous: Some(bucket()), clock, burst: rate.burst }
+    /// Without a `rate` there is no limit.
+    pub(crate) fn new(rate: Option<Rate>) -> Self {
+        let quota = rate.map(|rate| Quota::per_second(rate.per_second).allow_burst(rate.burst));
+        Self { buckets: Mutex::default(), quota, clock: RuntimeClock { start: Instant::now() } }
+    }
+
+    fn bucket(&self, tenant: Option<&TenantId>) -> Option<Arc<Bucket>> {
+        let quota = self.quota?;
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let new = || Arc::new(Bucket::direct_with_clock(quota, self.clock.clone()));
+        Some(Arc::clone(buckets.entry(tenant.cloned()).or_insert_with(new)))
     }
 
     /// Takes one request out of the caller's bucket, or says when there will be one.
     pub(crate) fn check(&self, caller: &Caller) -> Result<(), ApiError> {
         let (bucket, who) = match caller.has_token {
-            true => (self.buckets.get(&caller.tenant), TENANT),
-            false => (self.anonymous.as_ref(), "clients without a token send"),
+            true => (self.bucket(Some(&caller.tenant)), TENANT),
+            false => (self.bucket(None), "clients without a token send"),
         };
         bucket.map_or(Ok(()), |bucket| bucket.check().map_err(|until| refused(who, self.wait(&until))))
     }
@@ -83,10 +84,10 @@ impl RateLimits {
         wanted: NonZeroU32,
         patience: Duration,
     ) -> Result<NonZeroU32, ApiError> {
-        let Some(bucket) = self.buckets.get(tenant) else { return Ok(wanted) };
+        let Some(bucket) = self.bucket(Some(tenant)) else { return Ok(wanted) };
         let deadline = Instant::now() + patience;
         loop {
-            let wait = match self.try_take_some(bucket, wanted) {
+            let wait = match self.try_take_some(&bucket, wanted) {
                 Ok(taken) => return Ok(taken),
                 Err(wait) => wait,
             };
@@ -100,7 +101,7 @@ impl RateLimits {
 
     /// The largest slice there is, found by halving; or how long until there is one.
     fn try_take_some(&self, bucket: &Bucket, wanted: NonZeroU32) -> Result<NonZeroU32, Duration> {
-        let mut slice = wanted.min(self.burst);
+        let mut slice = self.quota.map_or(wanted, |quota| wanted.min(quota.burst_size()));
         loop {
             match bucket.check_n(slice).expect("a slice is no more than the burst") {
                 Ok(()) => return Ok(slice),
@@ -135,7 +136,7 @@ mod tests {
 
     fn limits(per_second: u32, burst: u32) -> RateLimits {
         let rate = Rate { per_second: NonZeroU32::new(per_second).unwrap(), burst: NonZeroU32::new(burst).unwrap() };
-        RateLimits::new([tenant("b"), tenant("a"), tenant("a")], Some(rate))
+        RateLimits::new(Some(rate))
     }
 
     /// The seconds to wait, where a request is refused.
@@ -214,7 +215,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn without_a_rate_there_is_no_limit() {
-        let limits = RateLimits::new([tenant("a")], None);
+        let limits = RateLimits::new(None);
         for _ in 0..10_000 {
             assert_eq!(wait(&limits, "a"), None);
         }

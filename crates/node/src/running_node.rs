@@ -13,6 +13,7 @@ use plimsoll_store::format::Format;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
+use crate::access::{Access, BearerToken};
 use crate::error::StopError;
 use crate::https::Https;
 use crate::own_program::OwnProgram;
@@ -30,6 +31,7 @@ pub struct RunningNode {
     pub(crate) format: Format,
     pub(crate) draining: Arc<AtomicBool>,
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    pub(crate) access: Access,
     pub(crate) https: Option<Arc<Https>>,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
@@ -100,6 +102,20 @@ impl RunningNode {
     pub fn reload(&self) {
         self.cluster.iter().for_each(Cluster::reload_certificates);
         self.https.iter().for_each(|https| https.reload());
+    }
+
+    /// Replaces the API tokens. The sessions and event streams of a token that is gone end at once.
+    ///
+    /// # Panics
+    /// If there are more than [`TOKENS_MAX`](crate::access::TOKENS_MAX).
+    pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
+        let (count, had_open_metrics) = (tokens.len(), self.access.has_open_metrics());
+        if self.access.set_tokens(tokens) {
+            tracing::info!(count, "the API tokens have changed");
+        }
+        if self.access.has_open_metrics() && !had_open_metrics {
+            tracing::warn!("no API token has the scope metrics any more, so anybody can read /metrics");
+        }
     }
 
     /// `false`: no node has to start afresh any more.

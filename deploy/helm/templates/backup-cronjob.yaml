@@ -11,6 +11,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # A pod that stays pending would block all later backups.
+      activeDeadlineSeconds: 72000
       template:
         metadata:
           labels: {{- include "plimsoll.labels" . | nindent 12 }}

@@ -18,7 +18,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
-  # Nodes wait for each other when they start. Updates still replace one pod at a time.
+  # Nodes wait for each other when they start. An update replaces one pod at a time, also if another is down: see upgrade-check.yaml.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -111,11 +111,9 @@ spec:
               value: /etc/plimsoll/tls/node.pem
             - name: PLIMSOLL_HTTPS_KEY
               value: /etc/plimsoll/tls/node.key
-            - name: PLIMSOLL_TOKENS
-              valueFrom:
-                secretKeyRef:
-                  name: {{ quote .Values.tokensSecret }}
-                  key: tokens
+            # Not a variable: the node sees the Secret change.
+            - name: PLIMSOLL_TOKENS_FILE
+              value: /etc/plimsoll/tokens/tokens
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: https, containerPort: 7171}
@@ -131,12 +129,17 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+            # This version of Kubernetes ignores minReadySeconds for pods that start in parallel.
+            initialDelaySeconds: 15
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/plimsoll}
             - {name: config, mountPath: /etc/plimsoll/config, readOnly: true}
+            - {name: tokens, mountPath: /etc/plimsoll/tokens, readOnly: true}
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
             {{- if .Values.filesSecret }}
             - {name: files, mountPath: /etc/plimsoll/files, readOnly: true}
@@ -145,6 +148,12 @@ spec:
         - name: config
           configMap:
             name: {{ $name }}
+        - name: tokens
+          secret:
+            secretName: {{ quote .Values.tokensSecret }}
+            defaultMode: 0440
+            items:
+              - {key: tokens, path: tokens}
         # Not a variable: a pod that waits sees the ConfigMap come and go.
         - name: bootstrap
           configMap:

@@ -179,7 +179,6 @@ mod fixture {
             let identity = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
             let (projections, writer) = Projections::open(Arc::new(Memory::new()), identity, &options).unwrap();
             let token: crate::access::BearerToken = "default:secret".parse().unwrap();
-            let tenant = token.tenant().clone();
             let app = Self::new(Inner {
                 projections,
                 region: Region::parse("default").unwrap(),
@@ -191,12 +190,12 @@ mod fixture {
                 ack_timeout: Duration::from_secs(1),
                 has_test_controls: false,
                 access: Access::new(vec![token], None),
-                rate_limits: RateLimits::new([tenant.clone()], None),
+                rate_limits: RateLimits::new(None),
                 github: GithubOptions::default(),
                 packages: PackageOptions::default(),
                 queues: Queues::default(),
                 indexes: Indexes::default(),
-                metrics: Metrics::new(identity.node, [], [tenant]),
+                metrics: Metrics::new(identity.node, []),
                 // Leaked, so that the receivers do not take its end for the node's.
                 draining: Arc::default(),
                 log_lines_lost: Arc::new(|| 0),

@@ -1,22 +1,22 @@
-//! Liveness, readiness and metrics. They need no token, and show no artifacts.
+//! Liveness, readiness and metrics. They show no artifacts, and only the metrics can need a token.
 
 use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::http::v1::{Health, Readiness};
-use plimsoll_wire::problem::Kind;
+use plimsoll_wire::problem::{Kind, Problem};
 use serde::Serialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::app::App;
-use super::error::kind_of;
+use super::error::{ApiError, kind_of};
 use crate::http::response::json;
 use crate::last_backup;
 use crate::metrics::Metrics;
@@ -146,17 +146,27 @@ pub(super) fn trouble(app: &App) -> Option<String> {
 }
 
 /// Read the metrics of the node, in the text format of Prometheus
+///
+/// They name all tenants and their queues. Anybody can read them, unless an API token of the node has the scope `metrics`: then only such
+/// a token can.
 #[utoipa::path(
     get,
     path = "/metrics",
     operation_id = "metrics",
     tag = "operations",
-    responses((status = 200, description = "The metrics", body = String, content_type = "text/plain")),
-    security(())
+    responses(
+        (status = 200, description = "The metrics", body = String, content_type = "text/plain"),
+        (status = 401, description = "The node has a token for its metrics, and the request has no known token.", body = Problem,
+            content_type = "application/problem+json"),
+        (status = 403, description = "The token lacks the scope `metrics`.", body = Problem, content_type = "application/problem+json"),
+    ),
+    security((), ("bearer" = []))
 )]
-async fn metrics(State(app): State<App>) -> Response {
+async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {
+    app.access.authorize_metrics(&headers)?;
     let mut text =
         app.metrics.render(&app.projections, (app.free_bytes)(), app.cluster.as_ref(), (app.log_lines_lost)());
+    Metrics::render_tenants(&mut text, &app.projections, &app.access.tenants());
     let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
     Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
     Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
@@ -165,7 +175,7 @@ async fn metrics(State(app): State<App>) -> Response {
         last_backup::read(&app.projections).map(|time| (app.wall_clock)().since(time)),
     );
     app.metrics.render_validation(&mut text, &app.queues).await;
-    ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response()
+    Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ impl Page {
                 input #token type="password" name="token" required autofocus autocomplete="current-password" spellcheck="false"
                     aria-describedby="token-help";
                 p #token-help .soft {
-                    "The secret that you also give to " code { "plimsoll --token" } ". You stay signed in until you close the browser."
+                    "The secret that you also give to " code { "plimsoll --token" } ". Sign out before you leave a shared computer."
                 }
                 button.button { "Sign in" }
             }

@@ -12,7 +12,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName};
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::Progress;
@@ -81,6 +81,7 @@ pub(super) async fn get_changes(State(app): State<App>, request: Request) -> Res
     if *app.stopping.borrow() {
         return Err(ApiError::stopping());
     }
+    let revoked = app.access.revoked(&head.headers);
     let follower = Follower {
         position,
         told: None,
@@ -93,7 +94,7 @@ pub(super) async fn get_changes(State(app): State<App>, request: Request) -> Res
         tenant: caller.tenant,
         app,
     };
-    Ok(event_stream(Body::from_stream(follower.blocks())))
+    Ok(event_stream(Body::from_stream(follower.blocks().take_until(revoked))))
 }
 
 fn position(headers: &HeaderMap, query: &Query<'_>) -> Result<Option<Position>, ApiError> {

@@ -74,7 +74,6 @@ impl Node {
             "two:of-another-tenant:read+write",
         ];
         let tokens: Vec<BearerToken> = tokens.iter().map(|text| text.parse().unwrap()).collect();
-        let tenants: Vec<TenantId> = tokens.iter().map(|token| token.tenant().clone()).collect();
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
             queues: crate::validation::queues::Queues::default(),
@@ -92,10 +91,10 @@ impl Node {
             has_test_controls: false,
             projections,
             access: Access::new(tokens, None),
-            rate_limits: RateLimits::new(tenants.clone(), rate),
+            rate_limits: RateLimits::new(rate),
             github: GithubOptions::default(),
             packages: PackageOptions::default(),
-            metrics: Metrics::new(identity.node, [], tenants),
+            metrics: Metrics::new(identity.node, []),
             stopping,
             free_bytes,
             reserve_bytes: 1,

@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, Progress, SubmitError};
 use plimsoll_domain::id::{LedgerId, NotHex};
@@ -102,7 +102,7 @@ pub(super) async fn get_events(State(app): State<App>, request: Request) -> Resu
     };
     reader.check_since().await?;
     if form == Form::Stream {
-        return stream_of(reader);
+        return stream_of(reader, &head.headers);
     }
     let page = reader.wait(preferred_wait(&head.headers).map_or(WAIT, |wait| wait.duration())).await?;
     let value = page_value(&page)?;
@@ -340,17 +340,18 @@ struct Follower {
     _counted: Open,
 }
 
-fn stream_of(reader: Reader) -> Result<Response, ApiError> {
+fn stream_of(reader: Reader, headers: &HeaderMap) -> Result<Response, ApiError> {
     if *reader.stopping.borrow() {
         return Err(ApiError::stopping());
     }
+    let revoked = reader.app.access.revoked(headers);
     let follower = Follower {
         _permit: reader.app.requests.limits.event_streams.acquire_as(&reader.caller)?,
         _counted: reader.app.metrics.stream(),
         heartbeat: Instant::now(),
         reader,
     };
-    Ok(event_stream(Body::from_stream(follower.blocks())))
+    Ok(event_stream(Body::from_stream(follower.blocks().take_until(revoked))))
 }
 
 impl Follower {
