@@ -122,7 +122,9 @@ def start_unit(machine, name, setting="ExecStart", **given):
     for line in [value for key, value in lines if key in [f"{setting}Pre", setting]]:
         assert process is None or process.wait() == 0
         command = [re.sub(r"\$\{(\w+)}", lambda found: variables[found[1]], word) for word in shlex.split(line)]
-        process = machine.start("chroot", user, machine.root, *command, variables=variables, umask=int(unit["UMask"], 8))
+        process = machine.start(
+            "chroot", user, machine.root, *command, variables=variables, umask=int(unit["UMask"], 8)
+        )
     return process
 
 

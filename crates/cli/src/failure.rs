@@ -249,6 +249,9 @@ fn hints(error: &Error) -> Vec<&'static str> {
         Cause::Dropped(source) if source.to_string().contains("invalid HTTP version") => {
             hints.push("The node may use TLS: try https:// instead of http://.");
         }
+        Cause::Connect(source) if source.to_string().contains("HTTPS_PROXY") => {
+            hints.push("Check the proxy, or add the node to NO_PROXY.");
+        }
         Cause::Connect(_) => hints.push("Is a node running there? Set its address with --url or PLIMSOLL_URL."),
         Cause::UnexpectedAnswer { .. } => hints.push("Is a Plimsoll node running there? Check --url."),
         _ => {}

@@ -23,6 +23,7 @@ use crate::http::server::{self, Server};
 use crate::https::{self, Https};
 use crate::metrics::Metrics;
 use crate::rate_limits::RateLimits;
+use crate::restore;
 use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
@@ -86,6 +87,7 @@ impl Node {
             is_apart,
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
+            is_drill: environment.directory.as_ref().is_some_and(|directory| restore::is_drill(directory.path())),
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
             rate_limits: RateLimits::new(options.rate),
             github: options.github,

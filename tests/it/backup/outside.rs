@@ -119,6 +119,7 @@ fn a_drill_neither_pushes_nor_posts_nor_builds() {
     assert_ne!(trunk.post("/take", &lease).status, 200);
     thread::sleep(Duration::from_secs(1));
     assert_eq!((trunk.get("").json()["last_green"]["commit"].take(), promoted(&trunk)), (json!(a), String::new()));
+    assert!(operate(&trunk.node().url, &["backup", text(&trunk.path("backups"))]).remarks.contains("for a drill"));
     assert!(events.try_iter().all(|event| event["payload"]["commit"] != b));
 }
 

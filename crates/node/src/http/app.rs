@@ -56,6 +56,8 @@ pub(crate) struct Inner {
     pub(crate) ack_timeout: Duration,
     /// Whether an admin may cut the node off from its peers, for a test.
     pub(crate) has_test_controls: bool,
+    /// Whether the data directory was restored for a drill.
+    pub(crate) is_drill: bool,
     pub(crate) access: Access,
     pub(crate) rate_limits: RateLimits,
     pub(crate) github: GithubOptions,
@@ -189,6 +191,7 @@ mod fixture {
                 is_apart: false,
                 ack_timeout: Duration::from_secs(1),
                 has_test_controls: false,
+                is_drill: false,
                 access: Access::new(vec![token], None),
                 rate_limits: RateLimits::new(None),
                 github: GithubOptions::default(),

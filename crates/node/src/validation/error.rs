@@ -28,7 +28,7 @@ pub(crate) enum QueueError {
     BranchNotFound(String),
     /// A promotion would drop a commit of somebody else.
     #[error(
-        "{reference} is at {commit}, which is not on the branch, and has no green verdict in this ledger: delete that ref, or promote to another"
+        "{reference} is at {commit}, which is not on the branch, and has no green verdict in this ledger: merge that commit, or delete the ref"
     )]
     ForeignCommit { reference: String, commit: CommitId },
     /// A renewal has new output, and no offset.

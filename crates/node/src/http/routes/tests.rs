@@ -89,6 +89,7 @@ impl Node {
             log_lines_lost: Arc::new(|| 0),
             ack_timeout: Duration::from_secs(1),
             has_test_controls: false,
+            is_drill: false,
             projections,
             access: Access::new(tokens, None),
             rate_limits: RateLimits::new(rate),

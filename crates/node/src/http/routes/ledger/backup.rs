@@ -68,6 +68,11 @@ struct TenantAtPoint {
 #[utoipa::path(get, path = "/backup", tag = "backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
 async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     begin(&app, &head, &[])?;
+    if app.is_drill {
+        let detail =
+            "this node was restored for a drill: its backup would have old data, and be the one that a restore takes";
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
     if app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()) {
         let detail = "this node is still catching up with its cluster, so a backup of it would be incomplete";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(5)));
