@@ -214,13 +214,17 @@ fn a_file_that_no_node_has_is_taken_from_an_earlier_backup_or_else_left_out() {
     [&file, &backups].into_iter().for_each(|destination| succeeds(&operate(&node.url, &["backup", text(destination)])));
     let hash = plimsoll_domain::ledger::Digest::of(b"Hello").to_string().replace("blake3:", "");
     fs::remove_file(folder.path().join(format!("data/blobs/tenant-acme/{}/{hash}", &hash[..2]))).unwrap();
-    for (destination, copy) in [(&file, "of-file"), (&backups, "of-folder")] {
-        let saved = operate(&node.url, &["backup", text(destination), "--full", "--keep", "1"]);
+    // Side by side, as each run asks for that file for a minute.
+    let back_up = |destination| operate(&node.url, &["backup", text(destination), "--full", "--keep", "1"]);
+    let [of_file, of_folder, failed] = thread::scope(|scope| {
+        [&file, &backups, &first]
+            .map(|place| scope.spawn(move || back_up(place.as_path())))
+            .map(|run| run.join().unwrap())
+    });
+    for (saved, destination, copy) in [(of_file, &file, "of-file"), (of_folder, &backups, "of-folder")] {
         succeeds(&saved);
         assert_eq!(contents(&restored(destination, &folder.path().join(copy), &[])), before);
     }
-
-    let failed = operate(&node.url, &["backup", text(&first)]);
     assert!(failed.code != 0 && failed.remarks.contains(hash.as_str()) && !first.exists(), "{failed:?}");
     let rest = restored(&folder.path().join("first.incomplete.tar"), &folder.path().join("rest"), &[]);
     assert_eq!(rest.get("/directives/login").status, 200);

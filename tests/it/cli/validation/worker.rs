@@ -163,9 +163,10 @@ fn a_process_that_leaves_the_group_of_its_build_ends_with_it() {
 
     project.push("Hangs", &format!("{daemon} sleep 600"));
     for signal in ["TERM", "KILL"] {
-        let (worker, pid) = (project.start_worker(), take_pid(&project));
+        let (mut worker, pid) = (project.start_worker(), take_pid(&project));
         worker.signal(signal);
         until_ended(&pid);
+        worker.wait();
     }
 }
 
