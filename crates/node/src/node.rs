@@ -76,7 +76,6 @@ impl Node {
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
         let (routes, description) = http::openapi::described_routes();
-        let metrics = Metrics::new(identity.node, http::measured(&description));
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -94,7 +93,7 @@ impl Node {
             packages: options.packages,
             queues,
             indexes: start_indexes(&mut background, &projections),
-            metrics: metrics.with_webhooks(validation.webhooks),
+            metrics: Metrics::new(identity.node, http::measured(&description)).with_webhooks(validation.webhooks),
             draining: Arc::default(),
             log_lines_lost: environment.log_lines_lost,
             stopping,

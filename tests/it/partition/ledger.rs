@@ -280,7 +280,8 @@ fn a_ledger_that_lost_its_majority_goes_on_at_the_node_that_is_left() {
     assert_eq!(get(&cluster, 1, "/directives/before")["goal"], "text");
     assert_eq!(events(&of_former).problem(), "position-gone");
     let page = events("since=1").json();
-    assert_eq!(page["events"][0]["subject_id"], "after");
+    assert_eq!(page["events"][0]["subject_id"], page["ledger"], "an epoch begins");
+    assert_eq!(page["events"][1]["subject_id"], "after");
     assert_ne!(page["ledger"], former);
 }
 
