@@ -45,9 +45,12 @@ async fn fail_each_read(write: impl AsyncFn(&Fixture) -> Outcome) -> usize {
         let before = store.projections.fingerprint().unwrap();
         countdown.store(nth, Ordering::SeqCst);
         let outcome = write(&store).await;
-        countdown.store(0, Ordering::SeqCst);
-        if outcome.is_ok() {
-            return nth - 1;
+        let has_failed = countdown.swap(0, Ordering::SeqCst) == 0;
+        match outcome {
+            // The writer loads its filter of keys meanwhile, and that read may have been the one.
+            Ok(_) if has_failed => continue,
+            Ok(_) => return nth - 1,
+            Err(_) => {}
         }
         assert!(matches!(outcome, Err(WriteError::Read(_))), "{outcome:?}");
         assert_eq!(store.projections.fingerprint().unwrap(), before, "read {nth}");
