@@ -113,7 +113,13 @@ impl Decider<'_> {
             tenants.map(|tenant| (tenant.clone(), self.shared.ledger().tenant(tenant))).collect();
         let mut drafts: BTreeMap<_, _> = states.iter().map(|(tenant, state)| (tenant, Draft::over(state))).collect();
         let (now, regions) = ((self.shared.ledger_clock)(), self.regions());
-        let continued = self.continued_ledger();
+        let continued = match self.continued_ledger() {
+            Ok(continued) => continued,
+            Err(error) => {
+                requests.into_iter().for_each(|request| fail_unreadable(request, &error));
+                return batch;
+            }
+        };
         let (mut bytes, mut overflow) = (0, None);
         let mut requests = requests.into_iter();
         for mut request in requests.by_ref() {
@@ -160,10 +166,11 @@ impl Decider<'_> {
     }
 
     /// The id of the ledger, if it was restored or recovered from an earlier one, and all members know epochs.
-    fn continued_ledger(&self) -> Option<LedgerId> {
-        let has_predecessor = self.shared.ledger().former().is_ok_and(|former| !former.is_empty());
-        let ledger = self.shared.seat.get()?.id.ledger;
-        (has_predecessor && self.shared.peers.common_version() >= HAS_EPOCHS).then_some(ledger)
+    fn continued_ledger(&self) -> Result<Option<LedgerId>, LedgerError> {
+        if self.shared.ledger().former()?.is_empty() || self.shared.peers.common_version() < HAS_EPOCHS {
+            return Ok(None);
+        }
+        Ok(self.shared.seat.get().map(|seat| seat.id.ledger))
     }
 
     /// The regions to record in events, by node. A single node records none.

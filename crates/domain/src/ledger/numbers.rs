@@ -59,7 +59,7 @@ pub struct Epoch {
     pub floor: u64,
 }
 
-/// The epochs of a tenant, oldest first. There is none in a ledger that was never restored or recovered.
+/// The epochs of a tenant, oldest first. Empty unless the ledger was restored or recovered.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Epochs(pub Vec<Epoch>);
 
