@@ -117,3 +117,18 @@ fn a_worker_whose_build_has_failed_leaves_the_retry_to_another() {
     assert_eq!(alone.json()["attempt"], 2, "without another worker, the same machine takes it");
     assert!(started.elapsed().as_secs() >= 2, "the others had a head start");
 }
+
+#[test]
+fn the_retry_of_a_failed_build_waits_for_another_machine_that_is_busy() {
+    let trunk = Trunk::start(1, "poll_s = 0\nlease_s = 600\nmax_concurrent = 2");
+    let take_as = |worker: &str, secret| trunk.post("/take", &json!({"lease": lease(secret), "worker": worker}));
+    push(&trunk, "A");
+    assert_eq!(take_as("sound/1", 1).json()["attempt"], 1);
+    push(&trunk, "B");
+    assert_eq!(take_as("broken/1", 2).json()["attempt"], 1);
+    trunk.post("/requests/2/attempts/1/finish", &json!({"lease": lease(2), "outcome": "failed"}));
+
+    assert_eq!(take_as("broken/1", 3).status, 204);
+    trunk.post("/requests/1/attempts/1/finish", &json!({"lease": lease(1), "outcome": "succeeded"}));
+    assert_eq!(take_as("sound/1", 4).json()["attempt"], 2);
+}

@@ -51,10 +51,6 @@ impl AttemptPath {
 
 /// Whether the last attempt of a request has failed on the machine of a worker. Workers are named `host/1`, `host/2` by default.
 fn has_failed_at(request: &Request, worker: &Label) -> bool {
-    fn machine(name: &Label) -> &str {
-        let numbered = name.as_str().rsplit_once('/').filter(|(_, number)| number.parse::<u32>().is_ok());
-        numbered.map_or(name.as_str(), |(host, _)| host)
-    }
     request.attempts.last().is_some_and(|last| {
         let has_failed = matches!(
             last.outcome(),
@@ -62,6 +58,16 @@ fn has_failed_at(request: &Request, worker: &Label) -> bool {
         );
         has_failed && machine(&last.runner) == machine(worker)
     })
+}
+
+/// Whether a worker on another machine is building a request.
+fn is_built_elsewhere(request: &Request, worker: &Label) -> bool {
+    request.open_attempt().is_some_and(|open| machine(&open.runner) != machine(worker))
+}
+
+fn machine(worker: &Label) -> &str {
+    let numbered = worker.as_str().rsplit_once('/').filter(|(_, number)| number.parse::<u32>().is_ok());
+    numbered.map_or(worker.as_str(), |(host, _)| host)
 }
 
 impl Worker<'_> {
@@ -86,7 +92,10 @@ impl Worker<'_> {
             if has_work && has_waited {
                 return Ok(None);
             }
-            let may_take = |request: &Request| !has_failed_at(request, name) || Instant::now() >= others_first_until;
+            let is_head_start = Instant::now() < others_first_until;
+            // A machine that is busy now will ask for work when its build ends.
+            let others_go_first = is_head_start || requests.iter().any(|request| is_built_elsewhere(request, name));
+            let may_take = |request: &Request| !(others_go_first && has_failed_at(request, name));
             if let Some(request) = requests.iter().find(|request| request.awaits_runner() && may_take(request)) {
                 let attempt = AttemptId { request: request.number, mark: queue.ledger.draw_mark() };
                 match queue
@@ -102,7 +111,7 @@ impl Worker<'_> {
                 biased;
                 () = queue.stopped() => return Ok(None),
                 () = changes.next() => has_waited = !has_work,
-                () = sleep_until(others_first_until), if has_work => {}
+                () = sleep_until(others_first_until), if has_work && is_head_start => {}
                 () = sleep_until(until) => return Ok(None),
             }
         }
