@@ -82,23 +82,34 @@ pub(super) fn encode(list: List, name: &str) -> String {
 
 /// Like [`page`], in a list that goes by events. After a restore, the number of a lost event is that of another one.
 pub(super) fn event(query: &Query<'_>, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
-    let parse = |name: &str| {
-        let (event, floor) = name.split_once(' ').unwrap_or((name, "0"));
-        Some((Sequence::new(event.parse().ok()?), floor.parse::<u64>().ok()?))
-    };
-    match page(query, list, parse)? {
-        Some((event, floor)) if floor != epochs.floor_at(event) => {
-            Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
-        }
-        page => Ok(page.map(|(event, _)| event)),
-    }
+    let number = numbered(query, list, |number| epochs.floor_at(Sequence::new(number)))?;
+    Ok(number.map(Sequence::new))
 }
 
 /// The page after the item of this event.
 pub(super) fn encode_event(list: List, event: Sequence, epochs: &Epochs) -> String {
-    match epochs.floor_at(event) {
-        0 => encode(list, &event.to_string()),
-        floor => encode(list, &format!("{event} {floor}")),
+    encode_numbered(list, event.number(), epochs.floor_at(event))
+}
+
+/// Like [`page`], in a list whose numbers a restore gives out again. `floor_of` tells the epoch in which a number is valid.
+pub(super) fn numbered(query: &Query<'_>, list: List, floor_of: impl Fn(u64) -> u64) -> Result<Option<u64>, ApiError> {
+    let parse = |name: &str| {
+        let (number, floor) = name.split_once(' ').unwrap_or((name, "0"));
+        Some((number.parse().ok()?, floor.parse::<u64>().ok()?))
+    };
+    match page(query, list, parse)? {
+        Some((number, floor)) if floor != floor_of(number) => {
+            Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
+        }
+        page => Ok(page.map(|(number, _)| number)),
+    }
+}
+
+/// The page after the item with this number, in the epoch with this floor.
+pub(super) fn encode_numbered(list: List, number: u64, floor: u64) -> String {
+    match floor {
+        0 => encode(list, &number.to_string()),
+        floor => encode(list, &format!("{number} {floor}")),
     }
 }
 

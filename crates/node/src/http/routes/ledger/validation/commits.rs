@@ -37,7 +37,9 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
 pub(super) async fn list_commits(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let (reading, queue) = begin_read(&app, &head).await?;
     let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let (limit, before) = (page::limit(&query)?, page::page(&query, List::Commits, |position| position.parse().ok())?);
+    let limit = page::limit(&query)?;
+    let floor = reading.epochs()?.floor();
+    let before = page::numbered(&query, List::Commits, |_| floor)?;
     let page = queue.read(|state| {
         let line = state.queue()?.and_then(|queue| queue.line);
         let (first, end) = line.map_or((0, 0), |line| (line.first.number(), line.last.next().number()));
@@ -46,7 +48,7 @@ pub(super) async fn list_commits(State(app): State<App>, head: Parts) -> Result<
             items.extend(views::commit(state, LinePosition::new(position))?);
         }
         let last = items.last().map(|last| last.position).filter(|last| *last > first);
-        Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode(List::Commits, &last.to_string())) })
+        Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode_numbered(List::Commits, last, floor)) })
     });
     tagged(&reading, &head, &page.await?)
 }
