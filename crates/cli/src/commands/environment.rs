@@ -72,8 +72,10 @@ pub(super) async fn deployed(
     if environment.current.commit.is_none() {
         printer.remark("The subject of this package does not end in a commit, so `plimsoll where` cannot tell which changes it has.");
     }
-    if environment.current.package_id.is_none() && what.trim().len() == 64 && !what.contains(['@', '/']) {
-        printer.remark("No package has this digest, so it was taken for a commit of a repository that uses SHA-256.");
+    if environment.current.package_id.is_none()
+        && let Some(remark) = doubt_about_commit(what.trim())
+    {
+        printer.remark(remark);
     }
     if let Some(remark) = surprise(client, &environment).await {
         printer.remark(remark);
@@ -86,6 +88,16 @@ pub(super) async fn deployed(
         let what: Vec<&str> = [package_name, commit].into_iter().flatten().map(String::as_str).collect();
         format!("{to} runs {} (environment version {version})", what.join(" of "))
     })
+}
+
+/// Bare hex digits that were taken for a commit may have been meant as the digest of a package.
+fn doubt_about_commit(what: &str) -> Option<&'static str> {
+    match what.len() {
+        _ if what.contains(['@', '/']) => None,
+        40 => None,
+        64 => Some("No package has this digest, so it was taken for a commit of a repository that uses SHA-256."),
+        _ => Some("These digits were taken for the start of a commit. A package needs its whole digest, or its id."),
+    }
 }
 
 /// What a typo in a name, or two services with one name, would show as. The report is stored, so a failure to read is ignored.
