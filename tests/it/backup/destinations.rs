@@ -1,4 +1,4 @@
-//! No run harms the backups at its destination, whatever happens to it or to them.
+//! Failed, stopped and concurrent runs leave earlier backups intact.
 
 use std::process::Command;
 

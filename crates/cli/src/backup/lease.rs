@@ -16,7 +16,7 @@ const LEASES: &str = "leases";
 
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// A lease expires so many seconds after its last renewal.
+/// The lease's time to live, in seconds.
 const EXPIRY_S: u8 = 30;
 
 /// The right to change the backups in a bucket.

@@ -76,7 +76,7 @@ impl Shared {
 
     /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.
     fn idle_queue(&mut self, QueueOptions { settings, git, .. }: &QueueOptions) -> QueueSetup {
-        let settings = QueueSettings { promote: None, poll: None, is_drill: true, ..settings.clone() };
+        let settings = QueueSettings { promote: None, poll: None, ..settings.clone() };
         QueueSetup::new(settings, self.repository(git), None)
     }
 

@@ -53,8 +53,6 @@ pub struct QueueSettings {
     pub poll: Option<Duration>,
     /// Whether `Ingest` over gRPC needs no API token.
     pub open_ingest: bool,
-    /// Whether its node was restored for a drill, and so gives workers nothing to build.
-    pub(crate) is_drill: bool,
 }
 
 impl QueueSettings {
@@ -72,7 +70,6 @@ impl QueueSettings {
             promote: None,
             poll: Some(Duration::from_secs(30)),
             open_ingest: false,
-            is_drill: false,
         }
     }
 

@@ -135,7 +135,7 @@ fn worker<'a>(app: &'a App, writing: &'a Writing<'_>, uri: &Uri, secret: &str) -
             format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, runner.name());
         return Err(ApiError::new(Kind::OtherRunner, detail));
     }
-    if queue.settings.is_drill {
+    if app.is_drill {
         return Err(ApiError::new(Kind::OtherRunner, "this node was restored for a drill, and takes no workers"));
     }
     if !(16..=128).contains(&secret.len()) {
