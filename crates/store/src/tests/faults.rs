@@ -76,7 +76,8 @@ async fn a_transition_that_cannot_be_decided_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         store.post(with_refs(draft("a", "t-2", "y"), vec![resolved("1", 7), pending("new")])).await
     });
-    assert!(reads.await >= 5, "identity, head, two refs and usage are read");
+    // The identity is read only until the writer has loaded its filter of keys.
+    assert!(reads.await >= 4, "head, two refs and usage are read");
 }
 
 /// A fact that is joined with a known one, and makes the past another one.
