@@ -11,6 +11,11 @@ use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
 /// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
 const TEST_THREADS_MIN: usize = 6;
 
+/// A script that runs the program `$0` with a tmpfs as its temporary folder.
+const IN_MEMORY: &str = r#"export TMPDIR="$(mktemp -d)"
+trap 'umount --lazy "$TMPDIR"; rmdir "$TMPDIR"' EXIT
+mount -t tmpfs tmpfs "$TMPDIR" && "$0""#;
+
 /// A test program that a later step runs.
 struct Suite {
     /// The name of its target.
@@ -53,7 +58,7 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     install(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
     install(&[("ip", "iproute2"), ("iptables", "iptables")]);
     install(&[("/usr/sbin/sshd", "openssh-server"), ("git-lfs", "git-lfs"), ("curl", "curl")]);
-    let mut tests = END_TO_END.command_with_own_mounts();
+    let mut tests = END_TO_END.command_with_own_mounts(depth);
     tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
     tests.env("PLIMSOLL_TEST_CLOCK_LIBRARY", tools::built("libplimsoll_test_clock.so"));
     if env::var_os("RUST_TEST_THREADS").is_none() {
@@ -84,12 +89,19 @@ impl Suite {
     }
 
     /// A container of a step that runs beside it would inherit its disks, and keep them mounted.
-    fn command_with_own_mounts(&self) -> Command {
+    ///
+    /// Its temporary files are in memory: other steps can stall syncs for seconds, and then the ledger loses its leader. The long run
+    /// writes too much for that, and covers real syncs.
+    fn command_with_own_mounts(&self, depth: Depth) -> Command {
         if !succeeds(Command::new("unshare").args(["--mount", "true"])) {
             return self.command();
         }
         let mut unshare = Command::new("unshare");
-        unshare.arg("--mount").arg(tools::built(self.name));
+        unshare.arg("--mount");
+        if depth == Depth::Usual {
+            unshare.args(["sh", "-c", IN_MEMORY]);
+        }
+        unshare.arg(tools::built(self.name));
         self.in_folder(unshare)
     }
 

@@ -31,7 +31,7 @@ pub enum Lane {
     First,
     /// Keeps all cores busy. Only this lane compiles, as cargo locks the target folder.
     Computing,
-    /// Waits for nodes.
+    /// Runs nodes, real or simulated.
     EndToEnd,
     /// Waits for downloads, browsers and other tools.
     Tools,
@@ -66,7 +66,6 @@ pub static STEPS: [Step; 17] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::Computing, "format", "rustfmt", format),
-    Step::new(Lane::Computing, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
     Step::new(Lane::Computing, "lints", "clippy", lints),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
@@ -75,6 +74,7 @@ pub static STEPS: [Step; 17] = [
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
+    Step::new(Lane::EndToEnd, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
     Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |_| deployments::check(&program()))
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
