@@ -2,7 +2,7 @@
 #
 #   docker compose up --detach
 #
-# docs/install.md says how to use them.
+# docs/operate/install.md says how to use them.
 
 name: plimsoll
 

@@ -36,7 +36,7 @@ while true; do
     fi
 
     if ! is_bootstrap; then
-        echo "waiting for one of the pods 0, 1 and 2 that has data. If none has any, see 'Bootstrap by hand' in docs/kubernetes.md"
+        echo "waiting for one of the pods 0, 1 and 2 that has data. If none has any, see 'Bootstrap by hand' in docs/operate/kubernetes.md"
     elif [ "${POD_NAME##*-}" = 0 ] && $is_alone; then
         echo "beginning a new cluster"
         [ -z "$SOURCE" ] || exec plimsoll restore "$SOURCE" ${BACKUP:+--backup "$BACKUP"}

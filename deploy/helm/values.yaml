@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to install this chart.
+# docs/operate/kubernetes.md explains how to install this chart.
 
 image:
   # Required: there is no published image. Build deploy/container/Containerfile, and push it to your registry.
@@ -23,7 +23,7 @@ tls:
   # More names for the certificate of cert-manager, such as that of a load balancer.
   extraNames: []
 
-# Settings of the nodes, as TOML: see docs/configuration.md. The chart sets data_dir, the addresses, seed and the certificates.
+# Settings of the nodes, as TOML: see docs/reference/settings.md. The chart sets data_dir, the addresses, seed and the certificates.
 config: ""
 # More environment variables of the nodes, as in a container. Use them for secret settings.
 env: []

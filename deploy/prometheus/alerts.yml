@@ -13,7 +13,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          section: docs/troubleshooting.md#plimsollnodedown
+          section: docs/operate/troubleshooting.md#plimsollnodedown
 
       - alert: PlimsollServerErrors
         expr: >-
@@ -24,7 +24,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the answers of {{ $labels.instance }} are 5xx"
-          section: docs/troubleshooting.md#plimsollservererrors
+          section: docs/operate/troubleshooting.md#plimsollservererrors
 
       - alert: PlimsollCursorSlow
         expr: >-
@@ -35,7 +35,7 @@ groups:
           severity: warning
         annotations:
           summary: "1% of the requests for a cursor take more than {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          section: docs/troubleshooting.md#plimsollcursorslow
+          section: docs/operate/troubleshooting.md#plimsollcursorslow
 
       # connections_max
       - alert: PlimsollConnectionsNearBound
@@ -45,7 +45,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open connections: beyond connections_max it answers only probes"
-          section: docs/troubleshooting.md#plimsollconnectionsnearbound
+          section: docs/operate/troubleshooting.md#plimsollconnectionsnearbound
 
       - alert: PlimsollWritesRefused
         expr: >-
@@ -56,7 +56,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses writes: {{ $labels.problem }}"
-          section: docs/troubleshooting.md#plimsollwritesrefused
+          section: docs/operate/troubleshooting.md#plimsollwritesrefused
 
       - alert: PlimsollWriteQueueLong
         expr: plimsoll_write_queue_requests > 1000
@@ -65,7 +65,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} writes wait for the disk of {{ $labels.instance }}: it is too slow"
-          section: docs/troubleshooting.md#plimsollwritequeuelong
+          section: docs/operate/troubleshooting.md#plimsollwritequeuelong
 
       - alert: PlimsollDurableStandsStill
         expr: changes(plimsoll_durable_sequence[2m]) == 0 and plimsoll_write_queue_requests > 0
@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "Writes wait on {{ $labels.instance }}, and none reaches the disk"
-          section: docs/troubleshooting.md#plimsolldurablestandsstill
+          section: docs/operate/troubleshooting.md#plimsolldurablestandsstill
 
       - alert: PlimsollStoreFailed
         expr: plimsoll_store_failed == 1
@@ -83,7 +83,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk fails: its log has the cause"
-          section: docs/troubleshooting.md#plimsollstorefailed
+          section: docs/operate/troubleshooting.md#plimsollstorefailed
 
       # reserve_mib
       - alert: PlimsollDiskNearlyFull
@@ -94,7 +94,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day if the store grows as it did"
-          section: docs/troubleshooting.md#plimsolldisknearlyfull
+          section: docs/operate/troubleshooting.md#plimsolldisknearlyfull
 
       # tenant_transitions_max
       - alert: PlimsollTenantTransitionsNearQuota
@@ -104,7 +104,7 @@ groups:
           severity: warning
         annotations:
           summary: "The tenant {{ $labels.tenant }} has {{ $value }} transitions on {{ $labels.instance }}, near its quota"
-          section: docs/troubleshooting.md#plimsolltenanttransitionsnearquota
+          section: docs/operate/troubleshooting.md#plimsolltenanttransitionsnearquota
 
       # tenant_bytes_max_mib
       - alert: PlimsollTenantBytesNearQuota
@@ -114,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: "The tenant {{ $labels.tenant }} has {{ $value | humanize1024 }}B of transitions on {{ $labels.instance }}, near its quota"
-          section: docs/troubleshooting.md#plimsolltenantbytesnearquota
+          section: docs/operate/troubleshooting.md#plimsolltenantbytesnearquota
 
       - alert: PlimsollWaitersNearBound
         expr: plimsoll_waiters > 0.8 * 10000
@@ -123,7 +123,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} requests wait for a change on {{ $labels.instance }}, near the limit"
-          section: docs/troubleshooting.md#plimsollwaitersnearbound
+          section: docs/operate/troubleshooting.md#plimsollwaitersnearbound
 
       - alert: PlimsollEventStreamsNearBound
         expr: plimsoll_event_streams > 0.8 * 1024
@@ -132,7 +132,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} event streams are open on {{ $labels.instance }}, near the limit"
-          section: docs/troubleshooting.md#plimsolleventstreamsnearbound
+          section: docs/operate/troubleshooting.md#plimsolleventstreamsnearbound
 
       - alert: PlimsollBackupOld
         expr: count by (job) (plimsoll_backup_age_seconds) unless count by (job) (plimsoll_backup_age_seconds < 26 * 3600)
@@ -141,7 +141,7 @@ groups:
           severity: warning
         annotations:
           summary: "No node of {{ $labels.job }} has been backed up for over a day"
-          section: docs/troubleshooting.md#plimsollbackupold
+          section: docs/operate/troubleshooting.md#plimsollbackupold
 
       - alert: PlimsollConflicts
         expr: increase(plimsoll_conflicts_total[1h]) > 0
@@ -150,7 +150,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found conflicting writes (rule {{ $labels.rule }}): plimsoll explain shows them"
-          section: docs/troubleshooting.md#plimsollconflicts
+          section: docs/operate/troubleshooting.md#plimsollconflicts
 
   - name: plimsoll-cluster
     rules:
@@ -161,7 +161,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is not ready: plimsoll status shows its state"
-          section: docs/troubleshooting.md#plimsollnotready
+          section: docs/operate/troubleshooting.md#plimsollnotready
 
       - alert: PlimsollClockFenced
         expr: plimsoll_clock_fenced == 1
@@ -170,7 +170,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its clock is wrong"
-          section: docs/troubleshooting.md#plimsollclockfenced
+          section: docs/operate/troubleshooting.md#plimsollclockfenced
 
       - alert: PlimsollUnheard
         expr: plimsoll_unheard_seconds > 0
@@ -179,7 +179,7 @@ groups:
           severity: critical
         annotations:
           summary: "No other member receives the writes of {{ $labels.instance }}"
-          section: docs/troubleshooting.md#plimsollunheard
+          section: docs/operate/troubleshooting.md#plimsollunheard
 
       - alert: PlimsollStale
         expr: plimsoll_staleness_seconds > 30
@@ -188,7 +188,7 @@ groups:
           severity: warning
         annotations:
           summary: "Reads on {{ $labels.instance }} may be {{ $value | humanizeDuration }} old"
-          section: docs/troubleshooting.md#plimsollstale
+          section: docs/operate/troubleshooting.md#plimsollstale
 
       # NaN is the one value that is not itself.
       - alert: PlimsollStalenessUnknown
@@ -198,7 +198,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has not reached some member since it started"
-          section: docs/troubleshooting.md#plimsollstalenessunknown
+          section: docs/operate/troubleshooting.md#plimsollstalenessunknown
 
       - alert: PlimsollRegionsMissing
         expr: plimsoll_regions_missing > 0
@@ -207,7 +207,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} receives nothing from {{ $value }} other regions"
-          section: docs/troubleshooting.md#plimsollregionsmissing
+          section: docs/operate/troubleshooting.md#plimsollregionsmissing
 
       - alert: PlimsollCertificateEnds
         expr: plimsoll_certificate_end_timestamp_seconds - time() < 14 * 86400
@@ -216,7 +216,7 @@ groups:
           severity: critical
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          section: docs/troubleshooting.md#plimsollcertificateends
+          section: docs/operate/troubleshooting.md#plimsollcertificateends
 
       - alert: PlimsollFactsRefused
         expr: increase(plimsoll_peer_refused_facts_total[2m]) > 0
@@ -225,7 +225,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot apply changes of a member: plimsoll status shows why"
-          section: docs/troubleshooting.md#plimsollfactsrefused
+          section: docs/operate/troubleshooting.md#plimsollfactsrefused
 
       - alert: PlimsollConnectionsCut
         expr: increase(plimsoll_peer_connections_made_total[10m]) > 0
@@ -234,7 +234,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} connects to members again and again: something between them cuts connections"
-          section: docs/troubleshooting.md#plimsollconnectionscut
+          section: docs/operate/troubleshooting.md#plimsollconnectionscut
 
       - alert: PlimsollCallersRefused
         expr: increase(plimsoll_peer_callers_refused_total[5m]) > 0
@@ -243,7 +243,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses connections to its peer port: its log has the addresses"
-          section: docs/troubleshooting.md#plimsollcallersrefused
+          section: docs/operate/troubleshooting.md#plimsollcallersrefused
 
       # A new member and a restored backup do this, too, while they catch up.
       - alert: PlimsollRepairs
@@ -253,7 +253,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} keeps finding changes that it had not received"
-          section: docs/troubleshooting.md#plimsollrepairs
+          section: docs/operate/troubleshooting.md#plimsollrepairs
 
       - alert: PlimsollMemberDisconnected
         expr: plimsoll_member_connected == 0
@@ -262,7 +262,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/troubleshooting.md#plimsollmemberdisconnected
+          section: docs/operate/troubleshooting.md#plimsollmemberdisconnected
 
       - alert: PlimsollMemberLagGrows
         expr: deriv(plimsoll_member_lag_changes[5m]) > 0 and plimsoll_member_lag_changes > 0
@@ -271,7 +271,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} falls behind {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/troubleshooting.md#plimsollmemberlaggrows
+          section: docs/operate/troubleshooting.md#plimsollmemberlaggrows
 
       - alert: PlimsollMemberLag
         expr: plimsoll_member_lag_seconds > 30
@@ -280,7 +280,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/troubleshooting.md#plimsollmemberlag
+          section: docs/operate/troubleshooting.md#plimsollmemberlag
 
       # max_drift_ms
       - alert: PlimsollMemberClockOff
@@ -290,7 +290,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of {{ $labels.member }} in {{ $labels.region }} differs by {{ $value }} s from that of {{ $labels.instance }}"
-          section: docs/troubleshooting.md#plimsollmemberclockoff
+          section: docs/operate/troubleshooting.md#plimsollmemberclockoff
 
       - alert: PlimsollDamagedFiles
         expr: increase(plimsoll_damaged_files_total[1d]) > 0
@@ -299,7 +299,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has damaged files of packages"
-          section: docs/troubleshooting.md#plimsolldamagedfiles
+          section: docs/operate/troubleshooting.md#plimsolldamagedfiles
 
       - alert: PlimsollLogLinesLost
         expr: increase(plimsoll_log_lines_lost_total[10m]) > 0
@@ -308,7 +308,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} drops lines of its log: the program that reads it is too slow"
-          section: docs/troubleshooting.md#plimsollloglineslost
+          section: docs/operate/troubleshooting.md#plimsollloglineslost
 
       - alert: PlimsollLedgerNoMajority
         expr: plimsoll_ledger_state{state="no_majority"} == 1
@@ -317,7 +317,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} reaches no quorum: directives and packages can only be read there"
-          section: docs/troubleshooting.md#plimsollledgernomajority
+          section: docs/operate/troubleshooting.md#plimsollledgernomajority
 
       - alert: PlimsollLedgerClosed
         expr: plimsoll_ledger_state{state=~"failed|apart|upgrade_needed"} == 1
@@ -326,7 +326,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not serve directives and packages: {{ $labels.state }}"
-          section: docs/troubleshooting.md#plimsollledgerclosed
+          section: docs/operate/troubleshooting.md#plimsollledgerclosed
 
       - alert: PlimsollGithubTokenRefused
         expr: increase(plimsoll_github_requests_total{outcome="refused"}[30m]) > 0
@@ -335,7 +335,7 @@ groups:
           severity: warning
         annotations:
           summary: "GitHub refuses a token of {{ $labels.instance }}: states of pull requests come late, or not at all"
-          section: docs/troubleshooting.md#plimsollgithubtokenrefused
+          section: docs/operate/troubleshooting.md#plimsollgithubtokenrefused
 
       - alert: PlimsollGithubUnheard
         expr: >-
@@ -346,7 +346,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} gets no answer from GitHub: states of pull requests come late, or not at all"
-          section: docs/troubleshooting.md#plimsollgithubunheard
+          section: docs/operate/troubleshooting.md#plimsollgithubunheard
 
       - alert: PlimsollLedgerTwice
         expr: plimsoll_ledger_others == 1
@@ -355,7 +355,7 @@ groups:
           severity: critical
         annotations:
           summary: "Split-brain: {{ $labels.instance }} has another ledger than a member of its cluster"
-          section: docs/troubleshooting.md#plimsollledgertwice
+          section: docs/operate/troubleshooting.md#plimsollledgertwice
 
       # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollValidationHeadWaits
@@ -365,7 +365,7 @@ groups:
           severity: warning
         annotations:
           summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} waits though a slot is free"
-          section: docs/troubleshooting.md#plimsollvalidationheadwaits
+          section: docs/operate/troubleshooting.md#plimsollvalidationheadwaits
 
       - alert: PlimsollValidationHeadGivenUp
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_given_up) == 1
@@ -374,7 +374,7 @@ groups:
           severity: warning
         annotations:
           summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} gets no verdict: its builds do not start, or are lost"
-          section: docs/troubleshooting.md#plimsollvalidationheadgivenup
+          section: docs/operate/troubleshooting.md#plimsollvalidationheadgivenup
 
       - alert: PlimsollValidationBranchUnreadable
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_branch_unreadable) == 1
@@ -383,7 +383,7 @@ groups:
           severity: warning
         annotations:
           summary: "The branch of {{ $labels.queue }} of {{ $labels.tenant }} cannot be read: new commits are not validated"
-          section: docs/troubleshooting.md#plimsollvalidationbranchunreadable
+          section: docs/operate/troubleshooting.md#plimsollvalidationbranchunreadable
 
       - alert: PlimsollValidationPromotionFailing
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_promotion_failing) == 1
@@ -392,7 +392,7 @@ groups:
           severity: warning
         annotations:
           summary: "The promoted ref of {{ $labels.queue }} of {{ $labels.tenant }} does not follow the last green commit"
-          section: docs/troubleshooting.md#plimsollvalidationpromotionfailing
+          section: docs/operate/troubleshooting.md#plimsollvalidationpromotionfailing
 
       - alert: PlimsollValidationWebhookFailing
         expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="failed"}[5m])) > 0
@@ -401,7 +401,7 @@ groups:
           severity: warning
         annotations:
           summary: "The webhook {{ $labels.webhook }} does not accept events"
-          section: docs/troubleshooting.md#plimsollvalidationwebhookfailing
+          section: docs/operate/troubleshooting.md#plimsollvalidationwebhookfailing
 
       - alert: PlimsollValidationWebhookDropped
         expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="dropped"}[1h])) > 0
@@ -410,4 +410,4 @@ groups:
           severity: warning
         annotations:
           summary: "The webhook {{ $labels.webhook }} has missed events"
-          section: docs/troubleshooting.md#plimsollvalidationwebhookdropped
+          section: docs/operate/troubleshooting.md#plimsollvalidationwebhookdropped

@@ -107,7 +107,7 @@ impl Link {
     }
 }
 
-/// What every node is told: settings of the product, in its own units and bounds (`docs/configuration.md`).
+/// What every node is told: settings of the product, in its own units and bounds (`docs/reference/settings.md`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// By key, as they would be in the product's configuration file. Not `listen`, `peer_listen`, `advertise`, `seed`, `region`,

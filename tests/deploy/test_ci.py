@@ -1,4 +1,4 @@
-"""The action in deploy/github-action and the jobs of docs/ci.md, run as their CI systems run them, against a real node.
+"""The action in deploy/github-action and the jobs of docs/guides/ci.md, run as their CI systems run them, against a real node.
 
 Each job gets a fresh clone and only the variables of its CI system. The program reaches it only through the node.
 """
@@ -22,7 +22,7 @@ import yaml
 from harness import BINARY, PATIENCE_S, ROOT, TOKEN, Node, cannot_run, own_host
 
 ACTION = ROOT / "deploy/github-action"
-PAGE = (ROOT / "docs/ci.md").read_text()
+PAGE = (ROOT / "docs/guides/ci.md").read_text()
 READER = "token-of-a-job-that-only-reads"
 COREUTILS = ["cat", "chmod", "cut", "head", "mkdir", "mktemp", "mv", "rm", "sha256sum", "tee", "touch", "tr", "uname"]
 TOOLS = [*COREUTILS, "bash", "curl", "git", "jq", "make", "sed", "sh", "tar"]

@@ -45,7 +45,7 @@ impl Disk {
         let whole = ["-E", "nodiscard,lazy_journal_init=0,lazy_itable_init=0"];
         // Through the cache of the disk below, a device that fails to write a page loses what it had synced of it.
         // With delayed allocation, Linux 7.3 answers reads of a block whose first write has failed with EIO until the next mount. That
-        // needs an operator: see docs/troubleshooting.md.
+        // needs an operator: see docs/operate/troubleshooting.md.
         Self::made(&self.mount_point(), mebibytes, &whole, &["--direct-io=on"], "nodelalloc")
     }
 

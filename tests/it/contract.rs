@@ -1,4 +1,4 @@
-//! The contract of `docs/api.md`, told to a real node over a real socket.
+//! The contract of `docs/reference/api.md`, told to a real node over a real socket.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

@@ -155,7 +155,7 @@ fn alerts() -> Vec<Alert> {
     alerts
 }
 
-const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
+const TROUBLESHOOTING: &str = "docs/operate/troubleshooting.md";
 
 #[test]
 fn every_alert_says_how_long_how_bad_and_where_to_read_on() {

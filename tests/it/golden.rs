@@ -346,7 +346,7 @@ fn golden_configuration_reference() {
     let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
     assert_eq!(config.warnings(), [""; 0]);
     let mut page = format!(
-        "# Configuration\n\nWritten from the source by `cargo tidy-up`. `plimsoll serve --config FILE` reads settings from a TOML file. \
+        "# Settings\n\nWritten from the source by `cargo tidy-up`. `plimsoll serve --config FILE` reads settings from a TOML file. \
          This one is for\na node in a cluster:\n\n```toml\n{example}```\n\n\
          Every setting also has an environment variable, and a flag of `plimsoll serve` unless it is a secret. A flag overrides the\n\
          variable, and the variable overrides the file. Unknown keys are an error. `PLIMSOLL_CONFIG` can name the file, too.\n\n\
@@ -365,14 +365,14 @@ fn golden_configuration_reference() {
         }
     }
     page.push_str(include_str!("golden/validation-settings.txt"));
-    expect("docs/configuration.md", &page);
+    expect("docs/reference/settings.md", &page);
 }
 
 /// The reference of the problems is written from the kinds themselves.
 #[test]
 fn golden_problem_reference() {
     let mut page = String::from(
-        "# Problems\n\nWritten from the source by `cargo tidy-up`. Every error of the HTTP API is a problem document (RFC 9457) whose `type`\n\
+        "# Errors\n\nWritten from the source by `cargo tidy-up`. Every error of the HTTP API is a problem document (RFC 9457) whose `type`\n\
          is `urn:plimsoll:problem:` and one of these names. A name is never given another meaning.\n\n\
          | name | status | title | meaning |\n|---|---|---|---|\n",
     );
@@ -385,7 +385,7 @@ fn golden_problem_reference() {
             kind.description()
         ));
     }
-    expect("docs/problems.md", &page);
+    expect("docs/reference/errors.md", &page);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The map of `docs/architecture.md`: who sees whom, and what is named in one place only.
+//! The map of `docs/internals/architecture.md`: who sees whom, and what is named in one place only.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

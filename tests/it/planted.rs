@@ -16,7 +16,7 @@ const FORWARDS: &[&str] = &["plimsoll-domain", "plimsoll-store", "plimsoll-clust
 const MAY_PLANT: &str = "plimsoll-sim";
 
 /// The page that tells what each of them is, and what a run needs to show it.
-const PAGE: &str = "docs/simulation-bugs.md";
+const PAGE: &str = "docs/internals/planted-bugs.md";
 
 fn packages() -> Vec<Value> {
     let output = command("cargo", &["metadata", "--format-version", "1", "--no-deps", "--offline"]).unwrap();

@@ -1,7 +1,7 @@
 //! Planted bugs: faults that are put into the product on purpose, to show that the simulation finds them.
 //!
 //! A simulation that finds nothing may be blind. So each guarantee of the product has bugs that break it, of the kind that passes a review
-//! and single-node tests. The simulation switches one on for a run, and then has to report a violation. `docs/simulation-bugs.md` lists the
+//! and single-node tests. The simulation switches one on for a run, and then has to report a violation. `docs/internals/planted-bugs.md` lists the
 //! conditions that expose each.
 //!
 //! None can be in a release. The switch, and the code behind it, are compiled in only with the feature `planted`, which is

@@ -166,7 +166,7 @@ impl FaultInjector {
     }
 
     /// Whether an older disk of a host can be put back. If its clock was ahead since, the node is taken for a copy of itself until
-    /// that time has come, and is to be started again then: `docs/troubleshooting.md`, *Two nodes have one id*.
+    /// that time has come, and is to be started again then: `docs/operate/troubleshooting.md`, *Two nodes have one id*.
     fn is_restorable(&self, number: u8) -> bool {
         !self.plan.faults.iter().any(|event| event.fault.touches_clock_of(number))
     }

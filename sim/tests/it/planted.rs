@@ -1,4 +1,4 @@
-//! Bugs that are put back are found: each with a seed that finds it (`docs/simulation-bugs.md`). Another seed may be needed once
+//! Bugs that are put back are found: each with a seed that finds it (`docs/internals/planted-bugs.md`). Another seed may be needed once
 //! clients or faults are drawn otherwise.
 
 use plimsoll_domain::planted::Bug;

@@ -1,4 +1,4 @@
-//! `docs/cli.md`: written from the commands themselves, by `cargo tidy-up`.
+//! `docs/reference/commands.md`: written from the commands themselves, by `cargo tidy-up`.
 
 use std::fmt::Write as _;
 use std::{env, fs};
@@ -8,7 +8,7 @@ use clap::{Arg, Command};
 use super::groups::GROUPS;
 use super::{GLOBAL, command};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/cli.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 
 const INTRODUCTION: &str =
     "# Commands\n\nWritten from the source by `cargo tidy-up`. `plimsoll help COMMAND` shows the same text.\n";
@@ -20,7 +20,7 @@ fn golden_command_reference() {
         fs::write(PAGE, &page).unwrap();
     }
     let expected = fs::read_to_string(PAGE).unwrap();
-    assert!(expected == page, "docs/cli.md is out of date: run `cargo tidy-up`");
+    assert!(expected == page, "docs/reference/commands.md is out of date: run `cargo tidy-up`");
 }
 
 fn reference() -> String {
@@ -88,7 +88,7 @@ fn usage(command: &Command, sibling: Option<&Command>, page: &mut String) {
         writeln!(page, "\nOptions as for `{}`: {}.", sibling.get_bin_name().unwrap(), names.join(", ")).unwrap();
     }
     if command.get_arguments().any(|arg| is_setting(arg) && !arg.is_global_set()) {
-        page.push_str("\nAll other options are settings: see [configuration.md](configuration.md).\n");
+        page.push_str("\nAll other options are settings: see [Settings](settings.md).\n");
     }
 }
 

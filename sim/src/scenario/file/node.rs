@@ -70,7 +70,7 @@ fn text_of(key: &str, item: &Item<'_>) -> Option<String> {
     }
     let Some(setting) = setting(key) else {
         let keys: Vec<&str> = SETTINGS.iter().map(|setting| setting.key).collect();
-        item.wrong_key(format!("is no setting of the product; see docs/configuration.md{}", hint(key, &keys)));
+        item.wrong_key(format!("is no setting of the product; see docs/reference/settings.md{}", hint(key, &keys)));
         return None;
     };
     let text = item.plain()?;

@@ -188,7 +188,7 @@ fn nodes_are_two_to_a_hundred() {
 fn settings_keep_the_rules_of_the_product() {
     refused(
         "[node]\ncash_mib = 8",
-        "8:1: node.cash_mib: is no setting of the product; see docs/configuration.md; perhaps `cache_mib`",
+        "8:1: node.cash_mib: is no setting of the product; see docs/reference/settings.md; perhaps `cache_mib`",
     );
     refused("[node]\ncache_mib = 7", "8:13: node.cache_mib: must be a whole number from 8 to 1048576");
     refused("[node]\nengine = \"redb\"", "node.engine: is for the simulation to say");
@@ -290,11 +290,11 @@ fn an_upgrade_begins_before_the_first_start() {
 
 #[test]
 fn the_page_has_every_key() {
-    let page = include_str!("../../../../docs/scenarios.md");
+    let page = include_str!("../../../../docs/reference/scenarios.md");
     let actions = ACTIONS.map(|(name, _)| format!("\n| `{name}` |"));
     let measures = assertions::MEASURES.map(|(name, _)| format!("\n| `{name} pN below D` |"));
     let kinds = KINDS.map(|(name, _)| format!("`{name}`"));
     for key in actions.iter().chain(&measures).chain(&kinds).chain(&KEPT.map(|key| format!("`{key}`"))) {
-        assert!(page.contains(key.as_str()), "{key:?} is not in docs/scenarios.md");
+        assert!(page.contains(key.as_str()), "{key:?} is not in docs/reference/scenarios.md");
     }
 }
