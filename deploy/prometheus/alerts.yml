@@ -23,7 +23,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the answers of {{ $labels.instance }} are 5xx"
+          summary: "{{ $value | humanizePercentage }} of the responses of {{ $labels.instance }} are 5xx"
           section: docs/operate/troubleshooting.md#plimsollservererrors
 
       - alert: PlimsollCursorSlow
@@ -316,7 +316,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} reaches no quorum: directives and packages can only be read there"
+          summary: "{{ $labels.instance }} reaches no quorum: the ledger can only be read there"
           section: docs/operate/troubleshooting.md#plimsollledgernomajority
 
       - alert: PlimsollLedgerClosed
@@ -325,7 +325,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not serve directives and packages: {{ $labels.state }}"
+          summary: "{{ $labels.instance }} does not serve the ledger: {{ $labels.state }}"
           section: docs/operate/troubleshooting.md#plimsollledgerclosed
 
       - alert: PlimsollGithubTokenRefused
