@@ -38,7 +38,12 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
     (
         "rustls::",
-        &["crates/cluster/src/net/tls", "crates/scm/tests", "crates/dial/src/https.rs", "crates/node/src/https.rs"],
+        &[
+            "crates/cluster/src/net/tls",
+            "crates/scm/tests",
+            "crates/dial/src/https.rs",
+            "crates/node/src/http/https.rs",
+        ],
     ),
     ("rcgen::", &["crates/cluster/src/net/tls", "crates/scm/tests"]),
     ("anyhow::", &["crates/cli/src"]),

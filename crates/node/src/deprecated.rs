@@ -14,7 +14,9 @@ pub mod afresh {
     use plimsoll_wire::record::RecordError;
     use thiserror::Error;
 
-    pub use crate::members_file::{RosterEntry, UnreadableMembers, read as members_left, remove as take_members};
+    pub use crate::cluster::members_file::{
+        RosterEntry, UnreadableMembers, read as members_left, remove as take_members,
+    };
     use crate::node::RunningNode;
 
     /// Data that was set aside.

@@ -10,8 +10,8 @@ use plimsoll_store::engine::EngineError;
 use plimsoll_store::format::FormatError;
 use thiserror::Error;
 
-use crate::https::HttpsError;
-use crate::members_file::UnreadableMembers;
+use crate::cluster::members_file::UnreadableMembers;
+use crate::http::https::HttpsError;
 
 /// A node did not start. Nothing of it is left running.
 #[derive(Debug, Error)]

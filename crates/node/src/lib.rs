@@ -14,39 +14,44 @@
 //! There is no global state, so any number of nodes run in one process. The node does not know how the process logs,
 //! which signals it takes, or what its runtime is: that is its owner's.
 
-pub mod access;
-mod artifact_index;
+mod app;
+mod backup;
+mod cluster;
 pub mod config;
+mod console;
 mod deprecated;
+mod directives;
 pub mod environment;
+mod environments;
 mod error;
-pub mod export;
-mod file_quota;
-pub mod github;
-mod grpc;
+mod forges;
 mod http;
-pub mod https;
-mod last_backup;
-pub mod members_file;
 mod metrics;
 pub mod migration;
 pub mod node;
 mod node_options;
-mod own_program;
 pub mod packages;
-mod rate_limits;
-mod remote_server;
-pub mod restore;
+mod projections;
+mod routes;
 mod running_node;
-pub mod shared_storage;
 mod tasks;
 pub mod validation;
 mod whereabouts;
 
+pub use backup::restore;
+pub use cluster::members_file;
 #[expect(deprecated, reason = "the module stays for programs that use it")]
 pub use deprecated::afresh;
-pub use http::{check_transition, openapi};
+pub use forges::github;
+pub use http::rate_limits::Rate;
+pub use http::{access, https};
+pub use packages::bucket as shared_storage;
 pub use plimsoll_cluster::net::tls;
 pub use plimsoll_store::directory::EngineKind;
 pub use plimsoll_store::format::{Migration, Run};
-pub use rate_limits::Rate;
+pub use projections::{check_transition, export};
+
+/// The description of the HTTP API.
+pub mod openapi {
+    pub use crate::routes::openapi_json;
+}

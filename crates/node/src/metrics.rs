@@ -3,13 +3,9 @@
 //! All counters are created at the start, from the routes and the table of problems, so a request only adds to atomics.
 //! The state of the store is read at each scrape. There is no global registry: two nodes in one process count separately.
 
-mod github;
-mod grpc;
 mod histogram;
-mod ledger;
-mod peers;
-mod text_format;
-mod validation;
+pub(crate) mod page;
+pub(crate) mod text_format;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,13 +19,15 @@ use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::{Kind, Problem};
 
-pub(crate) use github::{GithubMetrics, Outcome};
-use grpc::GrpcMetrics;
 use histogram::Histogram;
 use text_format::{Family, counter, gauge, or_nan};
 
+use crate::cluster::{ledger_metrics, member_metrics};
+use crate::forges::github::metrics::GithubMetrics;
 use crate::validation::leader::webhooks::Webhook;
+use crate::validation::metrics::{render_queues, render_webhooks};
 use crate::validation::queues::Queues;
+use crate::validation::stovepipe::metrics::GrpcMetrics;
 
 /// The label of requests that match no route.
 const NO_ROUTE: &str = "none";
@@ -238,7 +236,7 @@ impl Metrics {
         )
         .value(log_lines_lost);
         if let Some(cluster) = cluster {
-            peers::render(cluster, text);
+            member_metrics::render(cluster, text);
         }
         page
     }
@@ -247,7 +245,7 @@ impl Metrics {
     pub(crate) fn render_rest(text: &mut String, damaged_files: u64, ledger: Option<&Consensus>, body_bytes: usize) {
         counter(text, "plimsoll_damaged_files_total", "Damaged files of packages that were found on this disk.")
             .value(damaged_files);
-        ledger::render(ledger, text);
+        ledger_metrics::render(ledger, text);
         gauge(
             text,
             "plimsoll_body_memory_bytes",
@@ -269,8 +267,8 @@ impl Metrics {
 
     /// Appends the metrics of validation queues, their webhooks, and the gRPC API.
     pub(crate) async fn render_validation(&self, text: &mut String, queues: &Queues) {
-        validation::render_queues(queues, text).await;
-        validation::render_webhooks(&self.webhooks, text);
+        render_queues(queues, text).await;
+        render_webhooks(&self.webhooks, text);
         self.grpc.render(text);
     }
 
@@ -346,7 +344,7 @@ fn load(number: &AtomicU64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::app::App;
+    use crate::app::App;
 
     fn has(text: &str, line: &str) {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");

@@ -14,22 +14,21 @@ use plimsoll_store::options::{Options, WallClock};
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
-use crate::access::Access;
+use crate::app::{App, Inner, RequestState};
+use crate::backup::restore;
 use crate::environment::{Environment, Listener};
-use crate::grpc::server::GrpcServer;
-use crate::http;
-use crate::http::app::{App, Inner, RequestState};
+use crate::http::access::Access;
+use crate::http::https::{self, Https};
+use crate::http::rate_limits::RateLimits;
 use crate::http::server::{self, Server};
-use crate::https::{self, Https};
 use crate::metrics::Metrics;
-use crate::rate_limits::RateLimits;
-use crate::restore;
+use crate::projections::purging;
 use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
-use crate::tasks::purging;
 use crate::tasks::writer::{WriterTask, Writing};
 use crate::validation::ValidationSetup;
+use crate::validation::stovepipe::server::GrpcServer;
 
 pub use crate::error::{StartError, StopError};
 pub use crate::node_options::NodeOptions;
@@ -75,7 +74,7 @@ impl Node {
         let (files, others) = ((kept, environment.bucket, environment.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
-        let (routes, description) = http::openapi::described_routes();
+        let (routes, description) = crate::routes::described_routes();
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -93,7 +92,8 @@ impl Node {
             packages: options.packages,
             queues,
             indexes: start_indexes(&mut background, &projections),
-            metrics: Metrics::new(identity.node, http::measured(&description)).with_webhooks(validation.webhooks),
+            metrics: Metrics::new(identity.node, crate::routes::measured(&description))
+                .with_webhooks(validation.webhooks),
             draining: Arc::default(),
             log_lines_lost: environment.log_lines_lost,
             stopping,
@@ -102,7 +102,7 @@ impl Node {
             requests: RequestState::default(),
         });
         start_github(&mut background, &app, identity.node, (environment.github, &environment.wall_clock));
-        let api = http::api(routes, app.clone(), &options.cors_origins, random.draw());
+        let api = crate::routes::api(routes, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: environment.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,
@@ -232,7 +232,7 @@ mod tests {
     use super::*;
     use crate::config::CorsOrigins;
     use crate::environment::fixture::{Handed, in_memory};
-    use crate::github::{GithubOptions, Secret, secrets, signature};
+    use crate::forges::github::{GithubOptions, Secret, secrets, signature};
     use crate::packages::PackageOptions;
 
     const NOW: UnixNanos = UnixNanos::new(1_776_000_000_000_000_000);

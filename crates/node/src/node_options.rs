@@ -7,10 +7,10 @@ use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_wire::peer::v1::RosterEntry;
 
-use crate::access::BearerToken;
-use crate::github::GithubOptions;
+use crate::forges::github::GithubOptions;
+use crate::http::access::BearerToken;
+use crate::http::rate_limits::Rate;
 use crate::packages::PackageOptions;
-use crate::rate_limits::Rate;
 
 /// The options of a node. [`crate::config::Config`] makes them and documents each setting.
 #[derive(Debug, Clone)]
@@ -37,9 +37,9 @@ pub struct NodeOptions {
     pub reserve_bytes: u64,
     /// How long retired artifacts are kept.
     pub retention: Duration,
-    /// Members to contact, from the [members file](crate::members_file) of an earlier release.
+    /// Members to contact, from the [members file](crate::cluster::members_file) of an earlier release.
     pub legacy: Vec<RosterEntry>,
-    /// The tokens the node knows, at most [`crate::access::TOKENS_MAX`].
+    /// The tokens the node knows, at most [`crate::http::access::TOKENS_MAX`].
     pub tokens: Vec<BearerToken>,
     /// The tenant that reads without a token see, with all it has.
     pub anonymous: Option<TenantId>,

@@ -13,10 +13,10 @@ use plimsoll_store::format::Format;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
-use crate::access::{Access, BearerToken};
+use crate::cluster::own_program::OwnProgram;
 use crate::error::StopError;
-use crate::https::Https;
-use crate::own_program::OwnProgram;
+use crate::http::access::{Access, BearerToken};
+use crate::http::https::Https;
 use crate::tasks::background::Background;
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::LedgerTasks;
@@ -107,7 +107,7 @@ impl RunningNode {
     /// Replaces the API tokens. The sessions and event streams of a token that is gone end at once.
     ///
     /// # Panics
-    /// If there are more than [`TOKENS_MAX`](crate::access::TOKENS_MAX).
+    /// If there are more than [`TOKENS_MAX`](crate::http::access::TOKENS_MAX).
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
         let (count, had_open_metrics) = (tokens.len(), self.access.has_open_metrics());
         if self.access.set_tokens(tokens) {

@@ -10,7 +10,5 @@
 
 pub(crate) mod background;
 pub(crate) mod connections;
-mod expiry;
 pub(crate) mod ledger;
-pub(crate) mod purging;
 pub(crate) mod writer;

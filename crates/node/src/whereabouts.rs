@@ -2,7 +2,7 @@
 //!
 //! - `search` finds what a text names, `change` connects that with its pull request and its commit, and `branches` finds it on the queues.
 //! - `origin`, `landing` and `delivery` add the steps to a `report`: what was asked for and tracked; merged and validated; packaged and running.
-//! - `lookup` is what they all read. Its three indexes are in memory and derived, so they need no format: `crate::artifact_index`,
+//! - `lookup` is what they all read. Its three indexes are in memory and derived, so they need no format: `crate::projections::artifact_index`,
 //!   `package_index` and `line_index`.
 //!
 //! The conventions that join these are in `plimsoll_domain::whereabouts`.
@@ -16,6 +16,7 @@ pub(crate) mod lookup;
 mod origin;
 mod package_index;
 mod report;
+pub(crate) mod routes;
 mod search;
 #[cfg(test)]
 mod tests;

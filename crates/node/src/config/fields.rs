@@ -7,10 +7,10 @@ use std::time::Duration;
 use toml::{Table, Value};
 
 /// A table without unknown keys.
-pub(super) struct Fields<'a>(&'a Table);
+pub(crate) struct Fields<'a>(&'a Table);
 
 impl<'a> Fields<'a> {
-    pub(super) fn new(value: &'a Value, keys: &[&str]) -> Result<Self, String> {
+    pub(crate) fn new(value: &'a Value, keys: &[&str]) -> Result<Self, String> {
         let table = value.as_table().ok_or("must be a table")?;
         match table.keys().find(|key| !keys.contains(&key.as_str())) {
             Some(unknown) => Err(format!("the key {unknown:?} is unknown; the keys are {}", keys.join(", "))),
@@ -19,7 +19,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads a value of any type, if the table has it.
-    pub(super) fn value<Parsed, Rule: Display>(
+    pub(crate) fn value<Parsed, Rule: Display>(
         &self,
         key: &str,
         parse: impl FnOnce(&'a Value) -> Result<Parsed, Rule>,
@@ -27,7 +27,7 @@ impl<'a> Fields<'a> {
         self.0.get(key).map(parse).transpose().map_err(|rule| format!("{key}: {rule}"))
     }
 
-    pub(super) fn text<Parsed, Rule: Display>(
+    pub(crate) fn text<Parsed, Rule: Display>(
         &self,
         key: &str,
         parse: impl FnOnce(&'a str) -> Result<Parsed, Rule>,
@@ -35,7 +35,7 @@ impl<'a> Fields<'a> {
         self.value(key, |value| parse(value.as_str().ok_or("must be a text")?).map_err(|rule| rule.to_string()))
     }
 
-    pub(super) fn required_text<Parsed, Rule: Display>(
+    pub(crate) fn required_text<Parsed, Rule: Display>(
         &self,
         key: &str,
         parse: impl FnOnce(&'a str) -> Result<Parsed, Rule>,
@@ -43,7 +43,7 @@ impl<'a> Fields<'a> {
         self.text(key, parse)?.ok_or_else(|| format!("{key}: must be set"))
     }
 
-    pub(super) fn number(&self, key: &str, bounds: RangeInclusive<u32>) -> Result<Option<u32>, String> {
+    pub(crate) fn number(&self, key: &str, bounds: RangeInclusive<u32>) -> Result<Option<u32>, String> {
         let rule = || format!("must be a whole number from {} to {}", bounds.start(), bounds.end());
         self.value(key, |value| {
             let number = value.as_integer().and_then(|number| u32::try_from(number).ok());
@@ -51,16 +51,16 @@ impl<'a> Fields<'a> {
         })
     }
 
-    pub(super) fn seconds(&self, key: &str, bounds: RangeInclusive<u32>) -> Result<Option<Duration>, String> {
+    pub(crate) fn seconds(&self, key: &str, bounds: RangeInclusive<u32>) -> Result<Option<Duration>, String> {
         Ok(self.number(key, bounds)?.map(|seconds| Duration::from_secs(seconds.into())))
     }
 
-    pub(super) fn boolean(&self, key: &str) -> Result<Option<bool>, String> {
+    pub(crate) fn boolean(&self, key: &str) -> Result<Option<bool>, String> {
         self.value(key, |value| value.as_bool().ok_or("must be true or false"))
     }
 
     /// The entries of an array of tables.
-    pub(super) fn tables(&self, key: &str, count_max: usize) -> Result<&'a [Value], String> {
+    pub(crate) fn tables(&self, key: &str, count_max: usize) -> Result<&'a [Value], String> {
         let tables = self.value(key, |value| match value.as_array() {
             Some(tables) if tables.len() <= count_max => Ok(tables.as_slice()),
             Some(tables) => Err(format!("must have at most {count_max} entries, and has {}", tables.len())),

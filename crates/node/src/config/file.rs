@@ -4,9 +4,11 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::settings::{SETTINGS, Setting, TOKENS};
-use super::{Config, ConfigError, Origin, validation};
-use crate::access::{BearerToken, Scopes, TokenRule};
+use super::setting::{Setting, TOKENS};
+use super::settings::SETTINGS;
+use super::{Config, ConfigError, Origin};
+use crate::http::access::{BearerToken, Scopes, TokenRule};
+use crate::validation::settings;
 
 /// Applies the settings of a file. The errors of the TOML library quote the line they are about, which may hold a
 /// secret, so only what they say and where is taken from them.
@@ -19,7 +21,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Opti
         ConfigError::Syntax { path: path.to_path_buf(), line, rule: format!("{}{hint}", error.message()) }
     })?;
     let origin = Origin::File(path.to_path_buf());
-    let validation = table.remove(validation::KEY);
+    let validation = table.remove(settings::KEY);
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });

@@ -7,7 +7,7 @@ use plimsoll_domain::id::TenantId;
 
 use super::{AnonRead, CorsOrigins};
 
-pub(super) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
+pub(crate) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     let rule = || match max {
         u64::MAX => format!("must be a whole number of at least {min}"),
         _ => format!("must be a whole number from {min} to {max}"),
@@ -16,12 +16,12 @@ pub(super) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     if (min..=max).contains(&number) { Ok(number) } else { Err(rule()) }
 }
 
-pub(super) fn number_u32(text: &str, min: u32, max: u32) -> Result<u32, String> {
+pub(crate) fn number_u32(text: &str, min: u32, max: u32) -> Result<u32, String> {
     Ok(u32::try_from(number(text, min.into(), max.into())?).expect("no more than the bound"))
 }
 
 /// A host, by name or address, and a port.
-pub(super) fn host_and_port(text: &str) -> Result<String, String> {
+pub(crate) fn host_and_port(text: &str) -> Result<String, String> {
     let is_host = |host: &str| {
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
@@ -37,7 +37,7 @@ pub(super) fn host_and_port(text: &str) -> Result<String, String> {
 }
 
 /// The tenant that requests without a token may read.
-pub(super) fn anonymous(text: &str) -> Result<AnonRead, String> {
+pub(crate) fn anonymous(text: &str) -> Result<AnonRead, String> {
     match text {
         "false" => Ok(AnonRead::Nothing),
         "true" => Ok(AnonRead::OnlyTenant),
@@ -45,7 +45,7 @@ pub(super) fn anonymous(text: &str) -> Result<AnonRead, String> {
     }
 }
 
-pub(super) fn origins(text: &str) -> Result<CorsOrigins, String> {
+pub(crate) fn origins(text: &str) -> Result<CorsOrigins, String> {
     let origins: Vec<&str> = text.split(',').map(str::trim).filter(|origin| !origin.is_empty()).collect();
     match origins.as_slice() {
         [] => Ok(CorsOrigins::None),
@@ -54,7 +54,7 @@ pub(super) fn origins(text: &str) -> Result<CorsOrigins, String> {
     }
 }
 
-pub(super) fn path(text: &str) -> Result<PathBuf, String> {
+pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(PathBuf::from(text)) }
 }
 

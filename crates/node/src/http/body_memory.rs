@@ -12,8 +12,8 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_wire::problem::Kind;
 
+use super::access::Caller;
 use super::error::ApiError;
-use crate::access::Caller;
 
 /// All bodies together. With the uncounted small ones it keeps a node below half a gigabyte, whatever clients send.
 const BYTES_MAX: usize = 192 << 20;

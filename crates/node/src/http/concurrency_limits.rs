@@ -8,8 +8,8 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::access::Caller;
-use crate::http::error::ApiError;
+use super::access::Caller;
+use super::error::ApiError;
 
 /// Requests that wait. Each holds a timer and its connection: some kilobytes.
 const WAITS_MAX: usize = 10_000;
@@ -40,13 +40,13 @@ const BOUND_RETRY: Duration = Duration::from_secs(5);
 
 /// One limit for each kind of request.
 pub(crate) struct ConcurrencyLimits {
-    pub(super) waits: ConcurrencyLimit,
-    pub(super) event_streams: ConcurrencyLimit,
-    pub(super) batches: ConcurrencyLimit,
-    pub(super) questions: ConcurrencyLimit,
-    pub(super) ledger_writes: ConcurrencyLimit,
-    pub(super) comparisons: ConcurrencyLimit,
-    pub(super) uploads: ConcurrencyLimit,
+    pub(crate) waits: ConcurrencyLimit,
+    pub(crate) event_streams: ConcurrencyLimit,
+    pub(crate) batches: ConcurrencyLimit,
+    pub(crate) questions: ConcurrencyLimit,
+    pub(crate) ledger_writes: ConcurrencyLimit,
+    pub(crate) comparisons: ConcurrencyLimit,
+    pub(crate) uploads: ConcurrencyLimit,
 }
 
 impl Default for ConcurrencyLimits {
@@ -64,7 +64,7 @@ impl Default for ConcurrencyLimits {
 }
 
 /// How many of one kind there may be.
-pub(super) struct ConcurrencyLimit {
+pub(crate) struct ConcurrencyLimit {
     what: &'static str,
     max: usize,
     room: Arc<Semaphore>,
@@ -76,7 +76,7 @@ type Callers = Arc<Mutex<BTreeMap<Caller, usize>>>;
 
 /// Admits one request, until it is dropped.
 #[must_use]
-pub(super) struct Permit {
+pub(crate) struct Permit {
     caller: Caller,
     callers: Callers,
     _room: OwnedSemaphorePermit,
@@ -88,12 +88,12 @@ impl ConcurrencyLimit {
     }
 
     /// A permit, unless the node or the tenant has reached its limit.
-    pub(super) fn acquire_for(&self, tenant: &TenantId) -> Result<Permit, ApiError> {
+    pub(crate) fn acquire_for(&self, tenant: &TenantId) -> Result<Permit, ApiError> {
         self.acquire_as(&Caller::with_token(tenant))
     }
 
     /// The same for a request that may have no token.
-    pub(super) fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
+    pub(crate) fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let mut callers = lock(&self.callers);
         let taken = callers.get(caller).copied().unwrap_or_default();
         let most = self.max / TENANT_PART;
@@ -112,7 +112,7 @@ impl ConcurrencyLimit {
     }
 
     /// A permit that counts only against the limit of the node.
-    pub(super) fn acquire(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+    pub(crate) fn acquire(&self) -> Result<OwnedSemaphorePermit, ApiError> {
         Arc::clone(&self.room).try_acquire_owned().map_err(|_| {
             let detail = format!("this node has reached its limit of {} {}", self.max, self.what);
             ApiError::new(Kind::Overloaded, detail).retry_after(BOUND_RETRY)

@@ -18,7 +18,7 @@ use crate::config::CorsOrigins;
 const AGE_MAX: Duration = Duration::from_secs(3_600);
 
 /// The CORS layer; `None` if no other origin is allowed.
-pub(super) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
+pub(crate) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
     let origins = match origins {
         CorsOrigins::None => return None,
         CorsOrigins::Any => AllowOrigin::any(),
@@ -68,7 +68,7 @@ pub(super) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
 }
 
 /// Adds the CORS headers for `origin` to a response that did not pass the layer.
-pub(super) async fn with_cors_headers(cors: &CorsLayer, origin: Option<HeaderValue>, response: Response) -> Response {
+pub(crate) async fn with_cors_headers(cors: &CorsLayer, origin: Option<HeaderValue>, response: Response) -> Response {
     let mut request = Request::new(());
     if let Some(origin) = origin {
         request.headers_mut().insert(header::ORIGIN, origin);

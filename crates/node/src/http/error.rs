@@ -9,8 +9,6 @@ use plimsoll_store::engine::EngineError;
 use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
 use plimsoll_wire::problem::{self, Kind, Problem};
 
-use crate::artifact_index::IndexError;
-
 /// A problem to answer with, and the headers that belong to it.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiError {
@@ -60,7 +58,7 @@ impl ApiError {
 }
 
 /// A field breaks a rule, such as "must not be empty".
-pub(super) fn invalid(field: &str, rule: impl std::fmt::Display) -> ApiError {
+pub(crate) fn invalid(field: &str, rule: impl std::fmt::Display) -> ApiError {
     ApiError::new(Kind::InvalidField, format!("{field} {rule}")).in_field(field)
 }
 
@@ -71,7 +69,7 @@ impl From<Invalid> for ApiError {
 }
 
 /// How long a client should wait where only an operator can help.
-pub(super) const OPERATOR_RETRY: Duration = Duration::from_secs(30);
+pub(crate) const OPERATOR_RETRY: Duration = Duration::from_secs(30);
 
 /// How long where the store helps itself, which it tries every second.
 const STORE_RETRY: Duration = Duration::from_secs(2);
@@ -147,15 +145,6 @@ impl From<ReadError> for ApiError {
                 Self::new(Kind::StorageFailed, "this node cannot read the data of this request; see its log")
                     .retry_after(OPERATOR_RETRY)
             }
-        }
-    }
-}
-
-impl From<IndexError> for ApiError {
-    fn from(error: IndexError) -> Self {
-        match error {
-            IndexError::Read(error) => error.into(),
-            IndexError::Rebuilding => Self::new(Kind::NotReady, error.to_string()).retry_after(Duration::from_secs(1)),
         }
     }
 }

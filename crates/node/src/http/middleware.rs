@@ -20,19 +20,19 @@ use axum::Router;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::FutureExt;
-use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 use tower::Service;
 use tower_http::cors::CorsLayer;
 use tracing::Instrument;
 
-use super::app::App;
 use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
 use super::response::{PREFERENCE_APPLIED, REQUEST_ID};
-use super::{artifact_in_query, cors, probes, queue_in_path, routes, unread_body};
+use super::{cors, probes, unread_body};
+use crate::app::App;
 use crate::metrics::RequestMetrics;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
@@ -92,19 +92,29 @@ fn write_hex(number: u64, digits: &mut [u8]) {
     }
 }
 
+/// What products do before the router.
+#[derive(Clone, Copy)]
+pub(crate) struct Shortcuts {
+    /// The URI for which another spelling stands; `None` if it is no such spelling.
+    pub(crate) resolve_alias: fn(&Uri) -> Result<Option<Uri>, ApiError>,
+    /// Answers a `GET` from memory; `None` leaves it to the router.
+    pub(crate) cached_read: fn(&App, &Uri, &HeaderMap) -> Option<Response>,
+}
+
 /// The whole API of a node: its routes, and the middleware. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Api {
     router: Router,
+    shortcuts: Shortcuts,
     observer: Arc<Observer>,
 }
 
 impl Api {
     /// `seed` gives the prefix of request ids, and differs at each start.
-    pub(crate) fn new(router: Router, app: App, seed: u64, cors: Option<CorsLayer>) -> Self {
+    pub(crate) fn new(router: Router, shortcuts: Shortcuts, app: App, seed: u64, cors: Option<CorsLayer>) -> Self {
         let mut prefix = [0; 8];
         write_hex(seed >> 32, &mut prefix);
-        Self { router, observer: Arc::new(Observer { app, prefix, requests: AtomicU64::new(0), cors }) }
+        Self { router, shortcuts, observer: Arc::new(Observer { app, prefix, requests: AtomicU64::new(0), cors }) }
     }
 
     /// Answers a request, whatever happens.
@@ -113,8 +123,7 @@ impl Api {
         B: http_body::Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<axum::BoxError>,
     {
-        let named =
-            artifact_in_query::resolve(request.uri()).map(|uri| uri.or_else(|| queue_in_path::resolve(request.uri())));
+        let named = (self.shortcuts.resolve_alias)(request.uri());
         if let Ok(Some(uri)) = &named {
             request.uri_mut().clone_from(uri);
         }
@@ -165,8 +174,11 @@ impl Api {
 
     /// Answers a request without the router, if possible; the error is a panic. CORS is a layer of the router, so it turns this off.
     fn fast_path<B>(&self, request: &Request<B>) -> Option<std::thread::Result<Response>> {
-        let app = self.observer.cors.is_none().then_some(&self.observer.app)?;
-        std::panic::catch_unwind(AssertUnwindSafe(|| routes::fast_path(app, request))).transpose()
+        if self.observer.cors.is_some() || request.method() != Method::GET {
+            return None;
+        }
+        let read = || (self.shortcuts.cached_read)(&self.observer.app, request.uri(), request.headers());
+        std::panic::catch_unwind(AssertUnwindSafe(read)).transpose()
     }
 }
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
-use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_store::error::Fence;
@@ -15,17 +14,15 @@ use serde::Serialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::app::App;
 use super::error::{ApiError, kind_of};
-use crate::http::response::json;
-use crate::last_backup;
-use crate::metrics::Metrics;
+use super::response::json;
+use crate::app::App;
 
 /// The media type of Prometheus' text format.
 const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Whether a path is one of these.
-pub(super) fn is_probe(path: &str) -> bool {
+pub(crate) fn is_probe(path: &str) -> bool {
     matches!(path, "/healthz" | "/readyz" | "/metrics")
 }
 
@@ -103,7 +100,7 @@ fn decisive(reasons: impl IntoIterator<Item = Kind>) -> Option<Kind> {
 }
 
 /// What a write would be answered with now, as far as the node itself can tell.
-pub(super) fn unready(app: &App) -> Option<Kind> {
+pub(crate) fn unready(app: &App) -> Option<Kind> {
     let failed = || app.projections.failure().map(kind_of);
     let stopping = || (*app.stopping.borrow() || app.is_draining()).then_some(Kind::NotReady);
     let joining = || app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()).then_some(Kind::NotReady);
@@ -133,7 +130,7 @@ fn ledger_trouble(app: &App) -> Option<String> {
 }
 
 /// What is wrong between this node and the other members, if anything is.
-pub(super) fn trouble(app: &App) -> Option<String> {
+pub(crate) fn trouble(app: &App) -> Option<String> {
     if app.is_apart {
         let apart = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
                      the other members, and they do not receive its writes";
@@ -164,17 +161,7 @@ pub(super) fn trouble(app: &App) -> Option<String> {
 )]
 async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {
     app.access.authorize_metrics(&headers)?;
-    let mut text =
-        app.metrics.render(&app.projections, (app.free_bytes)(), app.cluster.as_ref(), (app.log_lines_lost)());
-    Metrics::render_tenants(&mut text, &app.projections, &app.access.tenants());
-    let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
-    Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
-    Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
-    Metrics::render_backup_age(
-        &mut text,
-        last_backup::read(&app.projections).map(|time| (app.wall_clock)().since(time)),
-    );
-    app.metrics.render_validation(&mut text, &app.queues).await;
+    let text = crate::metrics::page::render(&app).await;
     Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
 }
 

@@ -8,25 +8,25 @@ use http::{HeaderName, HeaderValue, header};
 use serde::Serialize;
 
 /// A client may cache the response, but has to revalidate it each time.
-pub(super) const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("private, no-cache");
-pub(super) const APPLICATION_JSON: HeaderValue = HeaderValue::from_static("application/json");
-pub(super) const PREFERENCE_APPLIED: HeaderName = HeaderName::from_static("preference-applied");
+pub(crate) const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("private, no-cache");
+pub(crate) const APPLICATION_JSON: HeaderValue = HeaderValue::from_static("application/json");
+pub(crate) const PREFERENCE_APPLIED: HeaderName = HeaderName::from_static("preference-applied");
 /// Identifies a request, in its response and in the log.
-pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// How long an event stream may be silent: below the idle timeout of proxies (60 s and less).
-pub(super) const HEARTBEAT: Duration = Duration::from_secs(15);
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(15);
 
-pub(super) fn json(body: &impl Serialize) -> Response {
+pub(crate) fn json(body: &impl Serialize) -> Response {
     let body = serde_json::to_vec(body).expect("texts and numbers are JSON");
     ([(header::CONTENT_TYPE, APPLICATION_JSON)], body).into_response()
 }
 
-pub(super) fn cacheable_json(body: &impl Serialize) -> Response {
+pub(crate) fn cacheable_json(body: &impl Serialize) -> Response {
     ([(header::CACHE_CONTROL, CACHE_CONTROL)], json(body)).into_response()
 }
 
 /// A stream of server-sent events.
-pub(super) fn event_stream(events: Body) -> Response {
+pub(crate) fn event_stream(events: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream")),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),

@@ -15,12 +15,11 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::time;
 
-use super::app::App;
 use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
 use super::probes;
 use super::rarely_polled::Rarely;
-use super::routes::stopped;
+use crate::app::{App, stopped};
 use crate::environment::{DateHeader, Listener, Stream};
 use crate::tasks::connections::{Connections, Slot};
 

@@ -3,37 +3,37 @@
 use std::fmt::{Display, Write as _};
 
 /// A metric family whose `HELP` and `TYPE` lines are written. Its samples follow.
-pub(super) struct Family<'a> {
+pub(crate) struct Family<'a> {
     text: &'a mut String,
     name: &'static str,
 }
 
-pub(super) fn counter<'a>(text: &'a mut String, name: &'static str, help: &str) -> Family<'a> {
+pub(crate) fn counter<'a>(text: &'a mut String, name: &'static str, help: &str) -> Family<'a> {
     Family::begin(text, "counter", name, help)
 }
 
-pub(super) fn gauge<'a>(text: &'a mut String, name: &'static str, help: &str) -> Family<'a> {
+pub(crate) fn gauge<'a>(text: &'a mut String, name: &'static str, help: &str) -> Family<'a> {
     Family::begin(text, "gauge", name, help)
 }
 
 impl<'a> Family<'a> {
-    pub(super) fn begin(text: &'a mut String, kind: &str, name: &'static str, help: &str) -> Self {
+    pub(crate) fn begin(text: &'a mut String, kind: &str, name: &'static str, help: &str) -> Self {
         write_line(text, format_args!("# HELP {name} {help}\n# TYPE {name} {kind}"));
         Self { text, name }
     }
 
     /// Writes the only sample, which has no labels.
-    pub(super) fn value(self, value: impl Display) {
+    pub(crate) fn value(self, value: impl Display) {
         write_line(self.text, format_args!("{} {value}", self.name));
     }
 
     /// Writes a sample. `labels` are as in the text format, without braces.
-    pub(super) fn sample(&mut self, labels: impl Display, value: impl Display) {
+    pub(crate) fn sample(&mut self, labels: impl Display, value: impl Display) {
         write_line(self.text, format_args!("{}{{{labels}}} {value}", self.name));
     }
 
     /// Writes samples that differ in one label, whose values need no escapes.
-    pub(super) fn by(mut self, label: &str, samples: impl IntoIterator<Item = (impl Display, impl Display)>) {
+    pub(crate) fn by(mut self, label: &str, samples: impl IntoIterator<Item = (impl Display, impl Display)>) {
         for (key, value) in samples {
             self.sample(format_args!("{label}=\"{key}\""), value);
         }
@@ -41,15 +41,15 @@ impl<'a> Family<'a> {
 }
 
 /// Escapes the value of a label.
-pub(super) fn escaped(value: &str) -> String {
+pub(crate) fn escaped(value: &str) -> String {
     value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
 }
 
 /// An unknown value is `NaN`.
-pub(super) fn or_nan(value: Option<impl Display>) -> String {
+pub(crate) fn or_nan(value: Option<impl Display>) -> String {
     value.map_or_else(|| "NaN".to_owned(), |value| value.to_string())
 }
 
-pub(super) fn write_line(text: &mut String, line: std::fmt::Arguments<'_>) {
+pub(crate) fn write_line(text: &mut String, line: std::fmt::Arguments<'_>) {
     writeln!(text, "{line}").expect("a string takes every write");
 }

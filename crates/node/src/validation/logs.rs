@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::error::QueueError;
 use super::queue_handle::{QueueHandle, RETRY_PAUSE, own_actor};
-use crate::packages::manifest_of;
+use crate::packages::manifest::manifest_of;
 
 pub(crate) const MEDIA_TYPE: &str = "text/plain; charset=utf-8";
 

@@ -16,11 +16,11 @@ use super::runner::Runner;
 use super::runners::fake::FakeRunner;
 use super::runners::github_actions::GithubActions;
 use super::setup::{QueueSettings, QueueSetup};
+use crate::backup::restore;
 use crate::config::Config;
 use crate::environment::{listen, system_time};
 use crate::error::StartError;
-use crate::github::Secret;
-use crate::restore;
+use crate::forges::github::Secret;
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";

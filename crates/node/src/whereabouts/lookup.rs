@@ -15,7 +15,7 @@ use thiserror::Error;
 
 use super::line_index::LineIndex;
 use super::package_index::PackageIndex;
-use crate::artifact_index::{ArtifactIndex, IndexError};
+use crate::projections::artifact_index::{ArtifactIndex, IndexError};
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::queues::Queues;
 

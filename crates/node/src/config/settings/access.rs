@@ -1,7 +1,7 @@
 //! Settings of API tokens and anonymous access.
 
-use super::super::rules::anonymous;
-use super::{Setting, TOKENS};
+use crate::config::rules::anonymous;
+use crate::config::setting::{Setting, TOKENS};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -17,7 +17,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         set: |config, text| {
             let tokens = text.split(',').map(str::trim).filter(|token| !token.is_empty());
             let tokens = (1..).zip(tokens).map(|(place, token)| {
-                token.parse().map_err(|rule: crate::access::TokenRule| format!("token {place}: {rule}"))
+                token.parse().map_err(|rule: crate::http::access::TokenRule| format!("token {place}: {rule}"))
             });
             config.set_tokens(tokens.collect::<Result<_, _>>()?)
         },

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use super::super::rules::{origins, path};
-use super::Setting;
+use crate::config::rules::{origins, path};
+use crate::config::setting::Setting;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -1,7 +1,7 @@
 //! Settings of the limits of clients and tenants.
 
-use super::super::rules::{number, number_u32};
-use super::{MIB, Setting};
+use crate::config::rules::{number, number_u32};
+use crate::config::setting::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

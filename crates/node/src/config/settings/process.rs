@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::super::rules::number;
-use super::Setting;
+use crate::config::rules::number;
+use crate::config::setting::Setting;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::super::rules::{number, path};
-use super::{MIB, Setting};
+use crate::config::rules::{number, path};
+use crate::config::setting::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

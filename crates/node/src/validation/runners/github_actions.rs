@@ -26,9 +26,9 @@ use serde_json::json;
 
 use self::client::{Call, Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
-use crate::github::ApiAddress;
-use crate::github::api::error_message;
-use crate::remote_server::Dialer;
+use crate::forges::github::ApiAddress;
+use crate::forges::github::api::error_message;
+use crate::http::remote_server::Dialer;
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
 /// GitHub usually lists a new run within seconds.

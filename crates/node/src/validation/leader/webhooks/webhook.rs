@@ -16,8 +16,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::message::Message;
-use crate::github::{Secret, signature};
-use crate::remote_server::{Dialer, Keep, Unanswered, Url};
+use crate::forges::github::{Secret, signature};
+use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use crate::validation::setup::QueueSettings;
 
 const BACKOFF_MIN: Duration = Duration::from_secs(1);

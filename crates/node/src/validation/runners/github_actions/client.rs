@@ -9,11 +9,11 @@ use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
-use crate::github::api::{Api, error_message};
-use crate::github::rate_limit::RateLimit;
-use crate::github::response_class::ResponseClass;
-use crate::github::{ApiAddress, Secret, link_header};
-use crate::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
+use crate::forges::github::api::{Api, error_message};
+use crate::forges::github::rate_limit::RateLimit;
+use crate::forges::github::response_class::ResponseClass;
+use crate::forges::github::{ApiAddress, Secret, link_header};
+use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
 use crate::validation::runner::RunnerError;
 
 /// A renamed repository needs one.

@@ -5,7 +5,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::remote_server::Url;
+use crate::http::remote_server::Url;
 use crate::validation::runner::RunStatus;
 
 /// The answer to a dispatch, if it has a body.

@@ -1,0 +1,5 @@
+//! The node's side of backups: the routes that `plimsoll backup` reads, and the restore into a data directory.
+
+pub(crate) mod last_backup;
+pub mod restore;
+pub(crate) mod routes;

@@ -1,0 +1,290 @@
+//! The routes below `/backup`, from which `plimsoll backup` reads both planes and the files of packages, of all tenants.
+//!
+//! The node keeps no state for a backup, and holds no snapshot: facts and events are only ever added, so a reader that goes up to a point
+//! has all that the node had there. The rate limit does not apply, as it is that of one tenant.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use http::request::Parts;
+use http::{StatusCode, header};
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::id::{LedgerId, TenantId};
+use plimsoll_domain::ledger::{Digest, Sequence};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_store::projection::Position;
+use plimsoll_wire::backup::{PIECE_BYTES, encode_records};
+use plimsoll_wire::http::v1::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
+use plimsoll_wire::problem::Kind;
+use plimsoll_wire::record::ledger::{Entry, encode_entry};
+use tokio::time::timeout;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::last_backup;
+use crate::app::App;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{Query, from_json, number, read_whole};
+use crate::http::ledger::{ledger_of, not_found};
+use crate::http::problems::{OfBackup, OfBackupReport};
+use crate::http::response::json;
+use crate::packages::routes::incoming_bytes::blobs_of;
+
+/// The approximate size of a page of facts or events, and the most events or files in one.
+const PAGE_BYTES: usize = 1 << 20;
+const PAGE_ITEMS: usize = 1_000;
+
+/// The leader drops the files of a deleted package within about a second.
+const DELETIONS_WAIT_MAX: Duration = Duration::from_secs(3);
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(get_backup_point))
+        .routes(routes!(get_backup_facts))
+        .routes(routes!(get_backup_events))
+        .routes(routes!(list_backup_files))
+        .routes(routes!(get_backup_piece))
+        .routes(routes!(post_backup_completed))
+}
+
+#[derive(utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "it only describes the API")]
+struct TenantAtPoint {
+    /// The `ledger` of the point. If the node has another one by now, the response is 410.
+    ledger: String,
+    /// The tenant.
+    tenant: String,
+    /// The tenant's `events` at the point.
+    up_to: u64,
+}
+
+/// Read the point that a backup goes up to
+///
+/// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
+#[utoipa::path(get, path = "/backup", tag = "backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
+async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    begin(&app, &head, &[])?;
+    if app.is_drill {
+        let detail =
+            "this node was restored for a drill: its backup would have old data, and be the one that a restore takes";
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    if app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready()) {
+        let detail = "this node is still catching up with its cluster, so a backup of it would be incomplete";
+        return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(5)));
+    }
+    let (consensus, time) = (ledger_of(&app)?, (app.wall_clock)());
+    // A new member is ready for statuses a moment before it has joined the ledger.
+    let Some(ledger) = consensus.id() else {
+        let detail = "this node has no ledger yet, so a backup of it would lack directives and packages";
+        return Err(ApiError::new(Kind::LedgerNotFormed, detail).retry_after(Duration::from_secs(5)));
+    };
+    let mut warning = None;
+    if consensus.catch_up_with_latest().await.is_err() {
+        consensus.prepare_read(false).await?;
+        warning = Some("the node has no quorum of the ledger".to_owned());
+    } else if let Ok(dropped) = timeout(DELETIONS_WAIT_MAX, deleted_files_dropped(consensus)).await {
+        dropped?;
+    }
+    let tenants = consensus.ledger().stream_heads()?.into_iter().map(|(tenant, head)| BackupTenant {
+        name: tenant.into(),
+        events: head.last.number(),
+        events_digest: format!("{:032x}", head.history),
+    });
+    let missing = app.cluster.as_ref().and_then(|cluster| cluster.freshness().regions_missing.into_iter().next());
+    let facts = app.projections.fingerprint()?;
+    Ok(json(&BackupPoint {
+        time: time.to_text(),
+        node_id: app.projections.identity().node.to_string(),
+        cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
+        position: app.projections.position().to_string(),
+        facts: facts.count,
+        facts_digest: facts.to_string(),
+        ledger: ledger.to_string(),
+        tenants: tenants.collect(),
+        warning: warning
+            .or_else(|| missing.map(|region| format!("the node receives nothing from the region {region}"))),
+    }))
+}
+
+/// Read a page of facts for a backup
+#[utoipa::path(
+    get,
+    path = "/backup/facts",
+    tag = "backup",
+    params(
+        ("position" = String, Query, description = "The `position` of the point. If it is of another node, the response is 410."),
+        ("after" = u64, Query, description = "0, or the cursor of the previous page."),
+    ),
+    responses(
+        (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
+        OfBackup,
+    ),
+)]
+async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let query = begin(&app, &head, &["position", "after"])?;
+    let (end, sequence): (Position, u64) =
+        (query.required_as("position", str::parse)?, query.required_as("after", number)?);
+    let page = app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true).await?;
+    let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
+        ApiError::new(
+            Kind::PositionGone,
+            "the position is that of another node: a backup needs the address of one node, not of a balancer",
+        )
+    })?;
+    Ok(page_of(page.up_to, page.facts.iter().map(|(_, fact)| fact)))
+}
+
+/// Read a page of a tenant's events for a backup
+#[utoipa::path(
+    get,
+    path = "/backup/events",
+    tag = "backup",
+    params(TenantAtPoint, ("after" = u64, Query, description = "0, or the cursor of the previous page.")),
+    responses(
+        (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
+        OfBackup,
+    ),
+)]
+async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
+    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
+    let mut cursor = Sequence::new(query.required_as("after", number)?);
+    let mut entries = Vec::new();
+    for event in ledger.events(&tenant, cursor, (PAGE_ITEMS, PAGE_BYTES), |event| event.sequence <= up_to)?.events {
+        let text = event.text_apart();
+        if let Some(text) = text {
+            let parts = ledger.complete_text_parts(&tenant, &text)?.ok_or(LedgerError::Text(text))?;
+            entries.extend(parts.into_iter().map(Entry::Text));
+        }
+        cursor = event.sequence;
+        entries.push(Entry::Events(vec![(tenant.clone(), event)]));
+        // A text has up to a megabyte.
+        if text.is_some() {
+            break;
+        }
+    }
+    Ok(page_of(cursor.number(), entries.iter().map(encode_entry)))
+}
+
+/// List the contents of a tenant's files for a backup
+///
+/// If any content was dropped since the point, the response is 410: read a new point.
+#[utoipa::path(
+    get,
+    path = "/backup/files",
+    tag = "backup",
+    params(TenantAtPoint, ("after" = Option<String>, Query, description = "The last digest of the previous page.")),
+    responses((status = 200, description = "A page of the list.", body = BackupFileList), OfBackup),
+)]
+async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
+    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
+    let after: Option<Digest> = query.parsed("after", str::parse)?;
+    let blobs = ledger.blobs(&tenant, after.as_ref(), PAGE_ITEMS)?;
+    if ledger.stored(&tenant)?.dropped_by > up_to {
+        return Err(files_dropped());
+    }
+    let items = blobs.iter().map(|blob| BackupFile { digest: blob.digest.to_string(), size: blob.size }).collect();
+    Ok(json(&BackupFileList { items }))
+}
+
+/// Read a piece of a file for a backup
+///
+/// The node fetches the file if it does not have it. If the content was dropped, the response is 410.
+#[utoipa::path(
+    get,
+    path = "/backup/piece",
+    tag = "backup",
+    params(
+        ("tenant" = String, Query, description = "The tenant."),
+        ("digest" = String, Query, description = "The content."),
+        ("offset" = u64, Query, description = "Where the piece begins."),
+    ),
+    responses((status = 200, description = "4 MiB, or the rest.", body = String, content_type = "application/octet-stream"), OfBackup),
+)]
+async fn get_backup_piece(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let query = begin(&app, &head, &["tenant", "digest", "offset"])?;
+    let (tenant, offset): (_, u64) =
+        (query.required_as("tenant", TenantId::parse)?, query.required_as("offset", number)?);
+    let blob = ledger_of(&app)?
+        .ledger()
+        .blob(&tenant, &query.required_as("digest", str::parse)?)?
+        .ok_or_else(files_dropped)?;
+    if offset >= blob.size {
+        return Err(not_found("offset"));
+    }
+    // It is read whole, so that a damaged piece is a problem document and not a broken connection.
+    let mut reader = blobs_of(&app)?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
+    let mut piece = Vec::new();
+    while let Some(part) = reader.next().await? {
+        piece.extend_from_slice(&part);
+    }
+    Ok(binary(piece))
+}
+
+/// Report a verified backup
+///
+/// The metric `plimsoll_backup_age_seconds` of this node counts from its time.
+#[utoipa::path(
+    post,
+    path = "/backup/completed",
+    tag = "backup",
+    request_body = BackupCompleted,
+    responses((status = 204, description = "It is noted."), OfBackupReport),
+)]
+async fn post_backup_completed(State(app): State<App>, head: Parts, body: Body) -> Result<StatusCode, ApiError> {
+    begin(&app, &head, &[])?;
+    let room = app.requests.body_memory.of_tenant(&app.access.authenticate(&head.headers)?.tenant);
+    let BackupCompleted { time } = from_json(&read_whole(room, &head.headers, body).await?)?;
+    let time = UnixNanos::from_rfc3339(&time).ok_or_else(|| invalid("time", "must be the time of a point"))?;
+    last_backup::write(&app.projections, time.min((app.wall_clock)())).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn begin<'a>(app: &App, head: &'a Parts, known: &[&'static str]) -> Result<Query<'a>, ApiError> {
+    app.access.authorize_backup(&head.headers)?;
+    Query::parse(&head.uri, known)
+}
+
+fn tenant_at_point<'a>(
+    consensus: &'a Consensus,
+    query: &Query<'_>,
+) -> Result<(&'a Ledger, TenantId, Sequence), ApiError> {
+    if consensus.id() != Some(query.required_as("ledger", str::parse::<LedgerId>)?) {
+        return Err(ApiError::new(Kind::PositionGone, "the ledger was replaced while the backup was read"));
+    }
+    Ok((
+        consensus.ledger(),
+        query.required_as("tenant", TenantId::parse)?,
+        Sequence::new(query.required_as("up_to", number)?),
+    ))
+}
+
+/// Returns when no deleted package has files left. They may be secrets, or too large for the backup.
+async fn deleted_files_dropped(consensus: &Consensus) -> Result<(), ApiError> {
+    let mut progress = consensus.watch_progress();
+    for (tenant, _) in consensus.ledger().stream_heads()? {
+        // Only deleted packages are due since the beginning of time.
+        while !consensus.ledger().due_packages(&tenant, None, UnixNanos::default(), 1)?.is_empty() {
+            progress.changed().await.map_err(|_| ApiError::stopping())?;
+        }
+    }
+    Ok(())
+}
+
+fn files_dropped() -> ApiError {
+    ApiError::new(Kind::PositionGone, "files were removed while the backup was read")
+}
+
+fn page_of(cursor: u64, records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Response {
+    binary([&cursor.to_be_bytes()[..], &encode_records(records)].concat())
+}
+
+fn binary(bytes: Vec<u8>) -> Response {
+    ([(header::CONTENT_TYPE, "application/octet-stream"), (header::CACHE_CONTROL, "no-store")], bytes).into_response()
+}

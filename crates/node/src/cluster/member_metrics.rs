@@ -1,0 +1,104 @@
+//! Metrics of the cluster and its members.
+//!
+//! Members come and go, so their series are built at each scrape.
+
+use plimsoll_cluster::cluster::Cluster;
+use plimsoll_cluster::status::{MemberStatus, NodeState};
+
+use crate::metrics::text_format::{counter, gauge, or_nan};
+
+pub(crate) fn render(cluster: &Cluster, text: &mut String) {
+    let counts = cluster.counts();
+    counter(text, "plimsoll_peer_sent_bytes_total", "Feed bytes sent to other nodes, before encryption.")
+        .value(counts.bytes_sent.get());
+    counter(text, "plimsoll_peer_received_bytes_total", "Feed bytes received from other nodes.")
+        .value(counts.bytes_received.get());
+    counter(text, "plimsoll_peer_sent_facts_total", "Facts (transitions and tombstones) sent to other nodes.")
+        .value(counts.facts_sent.get());
+    counter(text, "plimsoll_peer_received_facts_total", "Facts received from other nodes.")
+        .value(counts.facts_received.get());
+    counter(text, "plimsoll_peer_received_far_facts_total", "Facts received from nodes in other regions.")
+        .value(counts.facts_from_afar.get());
+    counter(
+        text,
+        "plimsoll_peer_refused_facts_total",
+        "Facts of other nodes that could not be applied when they arrived. They are requested again.",
+    )
+    .value(counts.facts_refused.get());
+    counter(text, "plimsoll_peer_connections_made_total", "Connections that this node made to other nodes.")
+        .value(counts.links_made.get());
+    counter(
+        text,
+        "plimsoll_peer_connections_failed_total",
+        "Connections to other nodes that failed, and failed attempts to connect.",
+    )
+    .value(counts.links_failed.get());
+    counter(text, "plimsoll_peer_callers_refused_total", "Refused connections to the peer port.")
+        .value(counts.callers_refused.get());
+    counter(text, "plimsoll_repair_questions_total", "Requests of anti-entropy to find differences.")
+        .value(counts.repair_questions.get());
+    counter(text, "plimsoll_repair_facts_total", "Missing facts that anti-entropy fetched from other nodes.")
+        .value(counts.repair_facts.get());
+    counter(text, "plimsoll_refs_asked_total", "Times that this node asked all members for a ref.")
+        .value(counts.refs_asked.get());
+    counter(text, "plimsoll_refs_repaired_total", "Times that a member knew the ref.")
+        .value(counts.refs_repaired.get());
+    node(cluster, text);
+    members(&cluster.members(), text);
+}
+
+fn node(cluster: &Cluster, text: &mut String) {
+    let (state, freshness) = (cluster.state(), cluster.freshness());
+    gauge(
+        text,
+        "plimsoll_unheard_seconds",
+        "Duration for which no other member has received this node's writes. 0 if one does.",
+    )
+    .value(cluster.unacknowledged_for().unwrap_or_default().as_secs());
+    gauge(text, "plimsoll_ready", "1 while the node has caught up with the cluster and accepts writes.")
+        .value(u8::from(state == NodeState::Ready));
+    gauge(text, "plimsoll_clock_fenced", "1 while the node refuses writes because its clock is wrong.")
+        .value(u8::from(state == NodeState::ClockFenced));
+    gauge(
+        text,
+        "plimsoll_staleness_seconds",
+        "Greatest age of projections that are read on this node. NaN if a member has not been reached since the start.",
+    )
+    .value(or_nan(freshness.staleness.map(|staleness| staleness.as_secs_f64())));
+    gauge(text, "plimsoll_regions_missing", "Regions from which this node has received nothing lately.")
+        .value(freshness.regions_missing.len());
+    if let Some(end) = cluster.certificates_end() {
+        gauge(
+            text,
+            "plimsoll_certificate_end_timestamp_seconds",
+            "Time at which the first certificate of the peer port expires.",
+        )
+        .value(end.get() / 1_000_000_000);
+    }
+}
+
+fn members(members: &[MemberStatus], text: &mut String) {
+    let mut each = |name, help, value: fn(&MemberStatus) -> String| {
+        let mut family = gauge(text, name, help);
+        for member in members.iter().filter(|member| !member.is_gone) {
+            let (node, region) = (member.member.node, &member.member.region);
+            family.sample(format_args!("member=\"{node}\",region=\"{region}\""), value(member));
+        }
+    };
+    each("plimsoll_member_connected", "1 while this node is connected to the member.", |member| {
+        u8::from(member.is_connected).to_string()
+    });
+    each("plimsoll_member_lag_changes", "Changes of the member that this node has not received yet.", |member| {
+        or_nan(member.lag_facts)
+    });
+    each(
+        "plimsoll_member_lag_seconds",
+        "Greatest age of the member's data on this node. NaN if this node gets its data from another one.",
+        |member| or_nan(member.lag.map(|lag| lag.as_secs_f64())),
+    );
+    each(
+        "plimsoll_member_clock_offset_seconds",
+        "Difference between the member's clock and this node's. Positive if the member's clock is ahead.",
+        |member| or_nan(member.clock_offset.map(|skew| skew.0 as f64 / 1e9)),
+    );
+}

@@ -1,0 +1,30 @@
+//! The routes of members, of the ledger as a whole, and of its events.
+
+mod activity;
+mod client_program;
+mod event_origin;
+mod events;
+mod ledger;
+mod members;
+mod nodes;
+
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::app::App;
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(activity::list_activity))
+        .routes(routes!(nodes::list_nodes))
+        .routes(routes!(client_program::get_client))
+        .routes(routes!(members::get_cluster))
+        .routes(routes!(members::post_leave))
+        .routes(routes!(members::delete_member))
+        .routes(routes!(members::put_cut, members::delete_cut))
+        .routes(routes!(events::get_events))
+        .routes(routes!(event_origin::get_origin))
+        .routes(routes!(ledger::post_ledger))
+        .routes(routes!(ledger::post_recovery))
+        .routes(routes!(ledger::get_verification))
+}

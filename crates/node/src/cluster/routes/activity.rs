@@ -1,0 +1,82 @@
+//! `GET /activity`: the latest changes of both planes in one list.
+
+mod of_ledger;
+
+use std::collections::BTreeSet;
+
+use axum::extract::State;
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::Past;
+use plimsoll_wire::http::v1::{Activity, ActivityList};
+
+use crate::app::App;
+use crate::http::access::Scope;
+use crate::http::error::ApiError;
+use crate::http::extract::Query;
+use crate::http::page;
+use crate::http::problems::OfListing;
+use crate::http::response::cacheable_json;
+use crate::projections::artifact_index::LIST_WAIT_MAX;
+
+/// List the latest changes
+///
+/// Statuses, directives, pull requests, commits, verdicts, packages and deployments, newest first. An artifact, directive or pull request
+/// appears once. The list is made from the newest 1,000 transitions and 2,000 events at this node, and is meant for people. To miss
+/// nothing, follow `/projections/changes` and `/events`.
+#[utoipa::path(
+    get,
+    path = "/activity",
+    tag = "overview",
+    params(("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100.")),
+    responses((status = 200, description = "The changes.", body = ActivityList), OfListing),
+)]
+pub(super) async fn list_activity(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
+    let limit = page::limit(&Query::parse(&head.uri, &["limit"])?)?;
+    let mut items = of_artifacts(&app, &tenant, limit).await?;
+    // A ledger that cannot be read now does not hide the artifacts.
+    if let Some(ledger) =
+        app.ledger.as_ref().filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
+    {
+        // If the artifacts fill the list, older events have no place in it.
+        let oldest = items.iter().map(|item| &item.at).min().filter(|_| items.len() == limit);
+        let since = oldest.and_then(|oldest| UnixNanos::parse(oldest));
+        items.extend(of_ledger::latest(ledger.ledger(), &tenant, since, limit)?);
+    }
+    // Times have one fixed form, so their texts sort like them.
+    items.sort_by(|one, other| other.at.cmp(&one.at));
+    items.truncate(limit);
+    Ok(cacheable_json(&ActivityList { items }))
+}
+
+async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<Activity>, ApiError> {
+    let changed = app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| {
+        index.changed().values().rev().cloned().collect::<Vec<_>>()
+    });
+    let members = app.cluster.as_ref().map(|cluster| cluster.members()).unwrap_or_default();
+    let region_of = |node: NodeId| match members.iter().find(|status| status.member.node == node) {
+        Some(status) => Some(status.member.region.to_string()),
+        None => (node == app.projections.identity().node).then(|| app.region.to_string()),
+    };
+    let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
+    for artifact in changed.await?.into_iter().filter(|artifact| seen.insert(artifact.clone())) {
+        let history = app.projections.history(tenant, &artifact, None, 1).await?;
+        let Some(Past { transition, stamp }) = history.and_then(|mut page| page.items.pop()) else { continue };
+        items.push(Activity {
+            kind: "artifact".to_owned(),
+            name: artifact.into(),
+            state: transition.status.to_string(),
+            at: stamp.time.to_text(),
+            region: region_of(stamp.node),
+            pr_url: transition.refs().iter().find_map(|produced| Some(produced.resolution.as_ref()?.url.to_string())),
+            ..Activity::default()
+        });
+        if items.len() == limit {
+            break;
+        }
+    }
+    Ok(items)
+}

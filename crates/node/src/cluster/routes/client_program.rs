@@ -1,0 +1,96 @@
+//! `GET /client`.
+
+use std::env::consts::{ARCH, OS};
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
+use futures_util::stream;
+use http::StatusCode;
+use http::request::Parts;
+use plimsoll_wire::problem::Kind;
+
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, matches_none};
+use crate::http::problems::OfClientProgram;
+
+/// Download the command line
+///
+/// The program that this node runs, so that client and cluster match. Any API token may download it. It runs on the node's operating system
+/// and processor, with the node's C library or a newer one.
+#[utoipa::path(
+    get,
+    path = "/client",
+    tag = "client",
+    params(
+        ("system" = Option<String>, Query, example = "Linux-x86_64",
+            description = "The system that the program is for, as `$(uname -s)-$(uname -m)`. If the node's is another, the response is 404."),
+        ("If-None-Match" = Option<String>, Header, description = "The `ETag` of an earlier response."),
+    ),
+    responses(
+        (status = 200, description = "The program.", body = String, content_type = "application/octet-stream", headers(
+            ("Plimsoll-System" = String, description = "Its system, such as `linux-x86_64`."),
+            ("Plimsoll-Sha256" = String, description = "Its SHA-256 hash, as `sha256sum` prints it."),
+            ("ETag" = String, description = "The same hash, in double quotes."),
+        )),
+        (status = 304, description = "The client already has this program."),
+        OfClientProgram,
+    ),
+)]
+pub(super) async fn get_client(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
+    let system = format!("{OS}-{ARCH}");
+    if let Some(wanted) =
+        Query::parse(&head.uri, &["system"])?.get("system").map(normalized).filter(|wanted| *wanted != system)
+    {
+        let detail = format!(
+            "this node has the program for {system}, and not for {wanted:.64}. Ask a node of that system, or build version {} there: \
+             cargo install --locked --git URL plimsoll-cli. Every command is also a route of the HTTP API: see /docs",
+            env!("CARGO_PKG_VERSION")
+        );
+        return Err(ApiError::new(Kind::NotFound, detail).in_field("system"));
+    }
+    let program = app.requests.program.get().ok_or_else(|| {
+        ApiError::new(
+            Kind::NotFound,
+            "this node does not hand out its program: it is embedded in another one, or cannot read it",
+        )
+    })?;
+    let digest = program.sha256().await.map_err(|error| {
+        tracing::error!(%error, "cannot read the node's own program");
+        ApiError::new(Kind::Internal, "the node cannot read its own program; see its log")
+    })?;
+    let hex = HEXLOWER.encode(digest.as_ref());
+    let is_known = matches_none(&head.headers, &hex)?;
+    let identity = [("etag", format!("\"{hex}\"")), ("plimsoll-sha256", hex), ("plimsoll-system", system)];
+    if is_known {
+        return Ok((StatusCode::NOT_MODIFIED, identity).into_response());
+    }
+    let content = [
+        ("content-type", "application/octet-stream".to_owned()),
+        ("content-length", program.size.to_string()),
+        ("content-disposition", "attachment; filename=plimsoll".to_owned()),
+        ("cache-control", "private, no-cache".to_owned()),
+        ("repr-digest", format!("sha-256=:{}:", STANDARD.encode(digest))),
+    ];
+    let pieces = stream::try_unfold((Arc::clone(program), 0), async |(program, offset)| {
+        if offset == program.size {
+            return Ok(None);
+        }
+        let piece = program.piece(offset).await?;
+        let next = offset + piece.len() as u64;
+        Ok::<_, std::io::Error>(Some((piece, (program, next))))
+    });
+    Ok((identity, content, Body::from_stream(pieces)).into_response())
+}
+
+/// The names of `uname` and of Docker, as Rust has them.
+fn normalized(system: &str) -> String {
+    let system = system.trim().to_lowercase().replace([' ', '/'], "-");
+    system.replace("darwin", "macos").replace("amd64", "x86_64").replace("arm64", "aarch64")
+}

@@ -1,0 +1,103 @@
+//! The routes under `/cluster/ledger`, with which an operator forms, recovers and verifies the ledger.
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
+use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
+use plimsoll_wire::problem::Kind;
+
+use super::members::authorize;
+use crate::app::App;
+use crate::http::error::{ApiError, OPERATOR_RETRY};
+use crate::http::ledger::{ELECTION_RETRY, ledger_of};
+use crate::http::problems::{OfForming, OfLedgerRead, OfRecovery};
+use crate::http::response::json;
+
+/// Form the ledger of the cluster
+///
+/// Do this once, at any node. All members have to agree; otherwise nothing changes. The response comes when the voters have joined, which
+/// can take some seconds. A single node has a ledger from the start, and nodes that join it share that ledger.
+#[utoipa::path(
+    post,
+    path = "/cluster/ledger",
+    tag = "cluster",
+    responses((status = 201, description = "The ledger is formed.", body = LedgerFormed), OfForming),
+)]
+pub(super) async fn post_ledger(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    authorize(&app, request.headers(), request.uri())?;
+    let ledger = ledger_of(&app)?;
+    if app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready() || !cluster.knows_members()) {
+        let detail = "the node has not reached all members yet, and all have to agree";
+        return Err(ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY));
+    }
+    let id = ledger.form().await?.to_string();
+    Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
+}
+
+impl From<FormError> for ApiError {
+    fn from(error: FormError) -> Self {
+        let detail = error.to_string();
+        match error {
+            FormError::There(_) => Self::new(Kind::LedgerFormed, detail),
+            FormError::NotAgreed(_) => Self::new(Kind::MemberDisagrees, detail).retry_after(ELECTION_RETRY),
+            FormError::NotJoined(_) => Self::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),
+            FormError::Start(error) => {
+                tracing::error!(%error, "cannot form the ledger");
+                Self::new(Kind::StorageFailed, "this node cannot form the ledger; see its log")
+            }
+        }
+    }
+}
+
+/// Continue a ledger whose quorum is lost for good
+///
+/// Starts a new ledger with the data of this node, and the remaining members join it. Use this only if a majority of the voters will never
+/// come back: data that only they had is lost.
+#[utoipa::path(
+    post,
+    path = "/cluster/ledger/recovery",
+    tag = "cluster",
+    responses((status = 201, description = "The new ledger.", body = LedgerFormed), OfRecovery),
+)]
+pub(super) async fn post_recovery(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    authorize(&app, request.headers(), request.uri())?;
+    let id = ledger_of(&app)?.recover().await?.to_string();
+    Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
+}
+
+impl From<RecoverError> for ApiError {
+    fn from(error: RecoverError) -> Self {
+        let detail = error.to_string();
+        match error {
+            RecoverError::None => SubmitError::Unavailable(LedgerState::None).into(),
+            RecoverError::Unfit => Self::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY),
+            RecoverError::HasMajority => Self::new(Kind::LedgerFormed, detail),
+            RecoverError::Elsewhere(_) | RecoverError::Unanswered(_) => Self::new(Kind::MemberDisagrees, detail),
+            RecoverError::Start(error) => {
+                tracing::error!(%error, "cannot recover the ledger");
+                Self::new(Kind::StorageFailed, "this node cannot recover the ledger; see its log")
+            }
+        }
+    }
+}
+
+/// Check the ledger against its events
+///
+/// Replays all events, and compares the result with the state on this node. This takes some seconds for a million events.
+#[utoipa::path(
+    get,
+    path = "/cluster/ledger/verification",
+    tag = "cluster",
+    responses((status = 200, description = "The result.", body = LedgerVerification), OfLedgerRead),
+)]
+pub(super) async fn get_verification(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    authorize(&app, request.headers(), request.uri())?;
+    let verified = ledger_of(&app)?.verify().await?;
+    Ok(json(&LedgerVerification {
+        is_sound: verified.kept == verified.folded,
+        events: verified.events,
+        digest: verified.kept.to_string(),
+        folded_digest: verified.folded.to_string(),
+    }))
+}

@@ -1,0 +1,221 @@
+//! The routes under `/cluster`: status, leaving, and removal of members.
+
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::{HeaderMap, StatusCode, Uri};
+use plimsoll_cluster::Liveness;
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::members::leaving::LeaveError;
+use plimsoll_cluster::status::{MemberStatus, NodeState};
+use plimsoll_domain::id::NotHex;
+use plimsoll_wire::http::v1::{ClusterMember, ClusterStatus, LedgerStatus};
+use plimsoll_wire::problem::Kind;
+use tokio::time::timeout;
+
+use crate::app::App;
+use crate::forges::github::GithubOptions;
+use crate::http::access::Scope;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::Query;
+use crate::http::probes::trouble;
+use crate::http::problems::{OfCluster, OfForgetting, OfLeaving};
+use crate::http::response::json;
+
+/// Show the cluster
+///
+/// The state of this node, and of all other members as this node sees them.
+#[utoipa::path(
+    get,
+    path = "/cluster",
+    tag = "cluster",
+    responses((status = 200, description = "The node and its cluster.", body = ClusterStatus), OfCluster),
+)]
+pub(super) async fn get_cluster(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    authorize(&app, request.headers(), request.uri())?;
+    let facts = app.projections.fingerprint()?;
+    let identity = app.projections.identity();
+    let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
+    let status = ClusterStatus {
+        node_id: identity.node.to_string(),
+        region: app.region.to_string(),
+        state: state_name(app.cluster.as_ref().map_or(NodeState::Ready, |cluster| cluster.state())).to_owned(),
+        facts: facts.count,
+        digest: facts.to_string(),
+        cluster: app.cluster.as_ref().map(|cluster| cluster.name().to_string()),
+        cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
+        trouble: trouble(&app),
+        peer: here.map(|here| here.peer),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        ledger: app.ledger.as_ref().map(|ledger| ledger_status(ledger, &app.github)).transpose()?,
+        members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
+    };
+    Ok(json(&status))
+}
+
+/// Requires the scope `admin`, and an empty query.
+pub(super) fn authorize(app: &App, headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
+    app.authorize(headers, Scope::Admin)?;
+    Query::none(uri)
+}
+
+fn ledger_status(ledger: &Consensus, github: &GithubOptions) -> Result<LedgerStatus, ApiError> {
+    let status = ledger.status()?;
+    Ok(LedgerStatus {
+        id: status.id.map(|id| id.to_string()),
+        other_id: status.other.map(|id| id.to_string()),
+        state: status.state.name().to_owned(),
+        leader: status.leader.map(|leader| leader.to_string()),
+        voters: status.voters.iter().map(ToString::to_string).collect(),
+        applied: status.applied,
+        github_tenants: github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
+        digest: status.digest.to_string(),
+    })
+}
+
+const fn state_name(state: NodeState) -> &'static str {
+    match state {
+        NodeState::Starting => "starting",
+        NodeState::CatchingUp => "catching_up",
+        NodeState::Ready => "ready",
+        NodeState::ClockFenced => "clock_fenced",
+        NodeState::ReadOnly => "read_only",
+        NodeState::Leaving => "leaving",
+    }
+}
+
+pub(super) fn member(status: MemberStatus) -> ClusterMember {
+    let state = match status.liveness {
+        _ if status.is_gone => "gone",
+        Liveness::Alive => "alive",
+        Liveness::Suspect => "suspect",
+        Liveness::Down => "down",
+    };
+    ClusterMember {
+        node_id: status.member.node.to_string(),
+        region: status.member.region.to_string(),
+        state: state.to_owned(),
+        http: status.member.http,
+        peer: status.member.peer,
+        version: status.member.software,
+        connected: status.is_connected,
+        lag_facts: status.lag_facts,
+        lag_ms: status.lag.map(|lag| u64::try_from(lag.as_millis()).unwrap_or(u64::MAX)),
+        clock_offset_ms: status.clock_offset.map(|skew| skew.0 / 1_000_000),
+        last_seen: status.last_seen.map(|time| time.to_string()),
+        facts: status.facts.map(|facts| facts.count),
+        digest: status.facts.map(|facts| facts.to_string()),
+        trouble: status.trouble,
+    }
+}
+
+/// How long a node that leaves waits for another member to have all that it has.
+const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Leave the cluster
+///
+/// The node leaves for good: it stops accepting writes, another member receives all of its data, and the others are told that it has left.
+/// Then you can stop it. It can rejoin only as a new node, with an empty data directory. A node cannot leave while another one with the
+/// same id exists, because that one would leave, too.
+#[utoipa::path(
+    post,
+    path = "/cluster/leave",
+    tag = "cluster",
+    responses((status = 204, description = "The node has left, and can be stopped."), OfLeaving),
+)]
+pub(super) async fn post_leave(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    authorize(&app, &head.headers, &head.uri)?;
+    let cluster = app.cluster.as_ref().ok_or_else(alone)?;
+    hand_files_over(&app).await?;
+    cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// Waits until other members have the files of packages that are here. Copying continues after the request has ended, as it may take hours.
+async fn hand_files_over(app: &App) -> Result<(), ApiError> {
+    let (Some(blobs), Some(ledger)) = (app.blobs.clone(), app.ledger.clone()) else { return Ok(()) };
+    let handing = tokio::spawn(async move { blobs.hand_over(ledger.ledger()).await });
+    let detail = match timeout(LEAVING_TIME_MAX, handing).await {
+        Ok(Ok(left)) => match left? {
+            0 => return Ok(()),
+            left => format!("{left} files of packages could not be copied to another member"),
+        },
+        Ok(Err(_)) => return Err(ApiError::stopping()),
+        Err(_) => "the files of packages are still being copied to other members: try again".to_owned(),
+    };
+    Err(ApiError::new(Kind::UnderReplicated, format!("{detail}. This node has not left")))
+}
+
+/// Remove a member
+///
+/// For a member that will not come back. The others stop contacting it and waiting for it, and it can rejoin only as a new node. A
+/// connected member cannot be removed: stop it first.
+#[utoipa::path(
+    delete,
+    path = "/cluster/members/{node_id}",
+    tag = "cluster",
+    params(("node_id" = String, Path, pattern = "^[0-9a-f]{16}$", description = "The id of the member: 16 hex digits.")),
+    responses((status = 204, description = "The member is removed."), OfForgetting),
+)]
+pub(super) async fn delete_member(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    authorize(&app, &head.headers, &head.uri)?;
+    let cluster = app.cluster.as_ref().ok_or_else(alone)?;
+    let node = head.uri.path().rsplit('/').next().unwrap_or_default();
+    let rule = |rule: NotHex| invalid("node_id", rule);
+    cluster.forget(node.parse().map_err(rule)?).await.map_err(failed)?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn alone() -> ApiError {
+    ApiError::new(Kind::NoSuchRoute, "this node runs alone: it was started without peer_listen")
+}
+
+fn failed(error: LeaveError) -> ApiError {
+    let detail = error.to_string();
+    match error {
+        LeaveError::Unreplicated { .. } | LeaveError::LeadsLedger { .. } => {
+            ApiError::new(Kind::UnderReplicated, detail)
+        }
+        LeaveError::NoSuchMember(_) | LeaveError::NoMember => ApiError::new(Kind::NoSuchMember, detail),
+        LeaveError::Connected(_) | LeaveError::SharedId => ApiError::new(Kind::MemberConnected, detail),
+        LeaveError::Write(error) => error.into(),
+    }
+}
+
+/// Disconnect the node from the other nodes, for a test
+///
+/// Only nodes of `plimsoll dev` support this. The node stays disconnected until `DELETE /cluster/cut`.
+#[utoipa::path(
+    put,
+    path = "/cluster/cut",
+    tag = "cluster",
+    responses((status = 204, description = "The node is disconnected."), OfCluster),
+)]
+pub(super) async fn put_cut(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    set_cut(&app, &request, true)
+}
+
+/// Reconnect the node to the other nodes
+#[utoipa::path(
+    delete,
+    path = "/cluster/cut",
+    tag = "cluster",
+    responses((status = 204, description = "The node can connect again."), OfCluster),
+)]
+pub(super) async fn delete_cut(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    set_cut(&app, &request, false)
+}
+
+fn set_cut(app: &App, request: &Request, is_cut: bool) -> Result<Response, ApiError> {
+    authorize(app, request.headers(), request.uri())?;
+    match app.cluster.as_ref().filter(|_| app.has_test_controls) {
+        Some(cluster) => {
+            cluster.set_cut(is_cut);
+            Ok(StatusCode::NO_CONTENT.into_response())
+        }
+        None => Err(ApiError::new(Kind::NoSuchRoute, "only a node of `plimsoll dev` can be disconnected")),
+    }
+}

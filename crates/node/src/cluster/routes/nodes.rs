@@ -1,0 +1,49 @@
+//! `GET /nodes`: the part of the cluster's state that every reader may see.
+
+use axum::extract::State;
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
+use plimsoll_wire::problem::Kind;
+
+use super::members::member;
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::Query;
+use crate::http::probes;
+use crate::http::problems::OfListing;
+use crate::http::response::cacheable_json;
+
+/// List the nodes
+///
+/// Which nodes there are, where they are, and how current this node's data is. Unlike `GET /cluster`, this needs only the scope `read`.
+#[utoipa::path(
+    get,
+    path = "/nodes",
+    tag = "overview",
+    responses((status = 200, description = "This node, and the other members.", body = NodeList), OfListing),
+)]
+pub(super) async fn list_nodes(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let caller = app.authorize_projections(&head.headers)?;
+    Query::none(&head.uri)?;
+    let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, .. }| NodeSummary {
+        node_id,
+        region,
+        state,
+        http: caller.has_token.then_some(http),
+        lag_ms,
+        last_seen,
+    };
+    let staleness = app.ledger.as_ref().and_then(Consensus::staleness);
+    Ok(cacheable_json(&NodeList {
+        node_id: app.projections.identity().node.to_string(),
+        region: app.region.to_string(),
+        time: (app.wall_clock)().to_text(),
+        // Such a node still accepts transitions, and its members show why they do not get them.
+        refusal: probes::unready(&app).filter(|kind| *kind != Kind::UnderReplicated).map(|kind| kind.name().to_owned()),
+        ledger_state: app.ledger.as_ref().map(|ledger| ledger.state().name().to_owned()),
+        ledger_staleness_ms: staleness.and_then(|staleness| staleness.as_millis().try_into().ok()),
+        members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).map(summary).collect(),
+    }))
+}

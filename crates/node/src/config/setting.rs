@@ -1,0 +1,72 @@
+//! One row of the table of settings: it gives the key, the variable, the flag and the text of the manual.
+
+use super::{Config, ConfigError, Origin, VARIABLE_PREFIX};
+
+pub(crate) const MIB: u64 = 1 << 20;
+
+/// The key of the tokens, which a file may also give as tables.
+pub(crate) const TOKENS: &str = "tokens";
+
+/// The key of the seeds, which may be given one by one.
+pub(crate) const SEED: &str = "seed";
+
+/// The most peers that `seed` can name.
+pub const SEEDS_MAX: usize = 64;
+
+/// A setting of a node.
+#[derive(Debug, Clone, Copy)]
+pub struct Setting {
+    /// Its key in the file. Variable and flag follow from it.
+    pub key: &'static str,
+    /// The name of its value in `--help`.
+    pub value: &'static str,
+    /// Its default; empty for none.
+    pub default: &'static str,
+    /// What it means, with unit and bounds, and when to change it. The first sentence stands alone in the short help.
+    pub meaning: &'static str,
+    /// Whether it may stand on a command line, which every user of the machine can read.
+    pub has_flag: bool,
+    pub(crate) set: fn(&mut Config, &str) -> Result<(), String>,
+}
+
+impl Setting {
+    /// The variable of the process's environment that makes it.
+    #[must_use]
+    pub fn variable(&self) -> String {
+        variable_of(self.key)
+    }
+
+    /// The flag that makes it, without the dashes.
+    #[must_use]
+    pub fn flag(&self) -> String {
+        flag_of(self.key)
+    }
+
+    /// The first sentence of its meaning, for lists.
+    #[must_use]
+    pub fn summary(&self) -> &'static str {
+        self.meaning.find(". ").map_or(self.meaning, |end| &self.meaning[..=end])
+    }
+
+    /// Whether it may be given several times, each for one more.
+    #[must_use]
+    pub fn is_list(&self) -> bool {
+        self.key == SEED
+    }
+
+    pub(super) fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+        (self.set)(config, text).map_err(|rule| self.broken(rule, origin))
+    }
+
+    pub(super) fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
+        ConfigError::Invalid { setting: self.key, origin: origin.clone(), rule }
+    }
+}
+
+pub(super) fn variable_of(key: &str) -> String {
+    format!("{VARIABLE_PREFIX}{}", key.to_ascii_uppercase())
+}
+
+pub(super) fn flag_of(key: &str) -> String {
+    key.replace('_', "-")
+}

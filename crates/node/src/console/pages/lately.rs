@@ -1,0 +1,47 @@
+//! A row in the list of the latest changes.
+
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::Activity;
+
+use crate::console::context::Context;
+use crate::console::{links, parts};
+
+pub(super) fn row(context: &Context, item: &Activity) -> Markup {
+    let Activity { name, state, .. } = item;
+    let (title, commit) = (item.title.as_deref().unwrap_or_default(), item.commit.as_deref().unwrap_or_default());
+    let (what, fact) = match item.kind.as_str() {
+        "artifact" => (
+            "Artifact",
+            html! {
+                (parts::link(&links::artifact(name), name)) " " bdi { (state) }
+                @if let Some(url) = &item.pr_url { ", with " (parts::pull_request(url)) }
+            },
+        ),
+        "directive" => (
+            "Directive",
+            html! {
+                (parts::link(&links::directive(name), name))
+                @match item.revision {
+                    Some(version) => { " frozen as " a href=(links::revision(name, version)) { "v" (version) } },
+                    None if state == "retired" => " retired",
+                    None => " changed",
+                }
+            },
+        ),
+        "pull_request" => ("Pull request", html! { (parts::pull_request(name)) " " (parts::pill(state)) }),
+        "commit" => {
+            ("Merge", html! { (parts::commit(commit)) " " bdi { (title) } span.soft { " on " bdi { (name) } } })
+        }
+        "validation" => {
+            ("Trunk", html! { (parts::link(&links::queue(name), name)) " " (state) " at " (parts::commit(commit)) })
+        }
+        "package" => (
+            "Package",
+            html! {
+                (parts::link(&links::package(item.package_id.as_deref().unwrap_or_default()), name)) " from " (parts::subject(title))
+            },
+        ),
+        _ => ("Deployment", html! { bdi { (name) } " runs " (parts::subject(title)) }),
+    };
+    html! { li { span.what { (what) } " " (context.when(Some(&item.at), item.region.as_deref())) p.fact { (fact) } } }
+}

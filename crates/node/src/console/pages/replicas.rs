@@ -1,0 +1,40 @@
+//! Whether the other nodes have the same version of an artifact. It asks them, so the page of the artifact loads it apart.
+
+use maud::html;
+use plimsoll_wire::http::v1::Explanation;
+
+use super::artifact;
+use crate::console::api::Read;
+use crate::console::context::Context;
+use crate::console::page::Page;
+use crate::console::{links, parts};
+
+pub(crate) async fn page(context: &Context) -> Read<Page> {
+    let id = context.query.get("id").unwrap_or_default();
+    let Explanation { mut members, .. } = context.api.get(artifact::api_url(id).path("/explanation")).await?;
+    members.sort_by(|one, other| one.region.cmp(&other.region));
+    let now = html! { span.when { "now" } " " };
+    let main = html! {
+        header.head { p.soft { (parts::link(&links::artifact(id), id)) } h1 { "In each region" } }
+        ol.rows {
+            li {
+                h2.what { "Regions" }
+                ol.lines #part {
+                    li { (now) span.where { (context.nodes.region) } " " span.fact { "this node" } }
+                    @for member in &members {
+                        li data-key=(member.node_id) {
+                            (now) span.where { (member.region) } " "
+                            @match (member.same, &member.committed_version) {
+                                (Some(true), _) => span.fact { "has the same version" },
+                                (Some(false), Some(_)) => span.fact.odd { "has another version" },
+                                (Some(false), None) => span.fact.odd { "does not have it" },
+                                (None, _) => span.fact.odd { "does not answer" },
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    Ok(Page::new(id, main))
+}

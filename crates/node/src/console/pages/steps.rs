@@ -1,0 +1,174 @@
+//! The steps of a change, by stage.
+
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{DirectiveRevision, HistoryPage, Package, ValidationCommit, WhereStep, Whereabouts};
+
+use super::{artifact, builds, changes};
+use crate::console::api::Read;
+use crate::console::context::Context;
+use crate::console::links::{self, Url};
+use crate::console::{parts, words};
+
+/// The first few directives and artifacts of a change are shown with their changes and their history.
+const DETAILED_MAX: usize = 3;
+const HISTORY_ROWS: usize = 6;
+
+/// A kind of step, in the order of a change's way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    AskedFor,
+    Spec,
+    Merge,
+    Trunk,
+    Packages,
+    Running,
+}
+
+impl Stage {
+    pub(super) const ALL: [Self; 6] =
+        [Self::AskedFor, Self::Spec, Self::Merge, Self::Trunk, Self::Packages, Self::Running];
+
+    pub(super) fn of(self, found: &Whereabouts) -> impl Iterator<Item = &WhereStep> + Clone {
+        let kind = match self {
+            Self::AskedFor => "asked_for",
+            Self::Spec => "tracked",
+            Self::Merge => "merged",
+            Self::Trunk => "validated",
+            Self::Packages => "packaged",
+            Self::Running => "running",
+        };
+        found.steps.iter().filter(move |step| step.kind == kind)
+    }
+
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::AskedFor => "Asked for",
+            Self::Spec => "Spec",
+            Self::Merge => "Merge",
+            Self::Trunk => "Trunk",
+            Self::Packages => "Packages",
+            Self::Running => "Running",
+        }
+    }
+
+    /// What a stage that is still to come will show.
+    pub(super) const fn outlook(self) -> &'static str {
+        match self {
+            Self::AskedFor | Self::Spec | Self::Merge => "",
+            Self::Trunk => "The first green commit that includes this change",
+            Self::Packages => "The first packages that include this change",
+            Self::Running => "The environments that run this change",
+        }
+    }
+}
+
+/// The columns of a stage's row after its name.
+pub(super) async fn rows(context: &Context, found: &Whereabouts, stage: Stage) -> Read<Markup> {
+    if stage == Stage::Packages {
+        return packages(context, found).await;
+    }
+    let mut lines = Vec::new();
+    for (place, step) in stage.of(found).enumerate() {
+        let name = step.name.as_deref().unwrap_or_default();
+        let fact = match stage {
+            Stage::Spec if place < DETAILED_MAX => {
+                lines.push(history(context, name).await?);
+                continue;
+            }
+            Stage::Spec => html! { (parts::link(&links::artifact(name), name)) " " bdi { (step.state) } },
+            Stage::AskedFor => asked_for(context, found, step, place).await?,
+            Stage::Merge => merge(step),
+            Stage::Trunk => validation(context, found, step).await?,
+            Stage::Packages | Stage::Running => running(step),
+        };
+        let subject = step.name.as_ref().or(found.pr_url.as_ref()).map_or("", String::as_str);
+        lines.push(html! { li { (context.recorded(subject, step.at.as_deref()).await) div.fact { (fact) } } });
+    }
+    Ok(html! { ol.lines { @for line in lines { (line) } } })
+}
+
+async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, place: usize) -> Read<Markup> {
+    let id = step.name.as_deref().unwrap_or_default();
+    let Some(version) = step.revision else {
+        return Ok(html! { p { (parts::link(&links::directive(id), id)) " is a draft" } });
+    };
+    let (mut revision, mut comparison) = (None::<DirectiveRevision>, None);
+    if place < DETAILED_MAX {
+        revision = context.api.find(Url::new("/directives").name(id).path(&format!("/revisions/{version}"))).await?;
+        comparison = context.api.changes(id, &version.to_string()).await.ok().flatten();
+    }
+    // A merge that was found on the branch may never have been reported.
+    let is_merged = Stage::Merge.of(found).any(|merge| merge.state == "merged");
+    let state = revision.as_ref().map(|revision| if is_merged { "merged" } else { &revision.pr_state });
+    let link = links::revision(id, version);
+    Ok(html! {
+        p { (parts::link(&link, &format!("{id} v{version}"))) @if let Some(state) = state { " " (parts::pill(state)) } }
+        @if let Some(comparison) = comparison { p.soft { a href={ (link) "#changes" } { (changes::summary(&comparison)) } } }
+    })
+}
+
+/// The name of an artifact, and its latest statuses with the oldest first.
+async fn history(context: &Context, id: &str) -> Read<Markup> {
+    let url = artifact::api_url(id).path("/transitions").with("limit", HISTORY_ROWS);
+    let entries = context.api.find::<HistoryPage>(url).await?.map(|page| page.items).unwrap_or_default();
+    Ok(html! {
+        li { p.fact { (parts::link(&links::artifact(id), id)) } }
+        @for (place, entry) in entries.iter().enumerate().rev() {
+            li.this[place == 0] data-key=(entry.stamp) { (context.stamped(&entry.stamp)) span.fact { bdi { (entry.status) } } }
+        }
+    })
+}
+
+fn merge(step: &WhereStep) -> Markup {
+    html! {
+        @match (&step.commit, &step.name) {
+            (Some(commit), Some(queue)) => {
+                @if step.state == "reverted" { "Reverted by " }
+                code { (format!("{commit:.7}")) } " " (parts::copy(commit, &format!("commit {commit:.7}")))
+                " on " (parts::link(&links::queue(queue), queue))
+            },
+            (Some(_), None) => { "Merged as " bdi { (step.message) } },
+            (None, _) => bdi { (words::sentence(&step.message)) },
+        }
+    }
+}
+
+async fn validation(context: &Context, found: &Whereabouts, step: &WhereStep) -> Read<Markup> {
+    let queue = step.name.as_deref().unwrap_or_default();
+    let request = builds::request(context, queue, step.request_id.as_deref()).await?;
+    let merge = Stage::Merge.of(found).filter(|merge| merge.name == step.name).last();
+    let own: Option<ValidationCommit> =
+        match merge.and_then(|merge| merge.commit.as_ref()).filter(|own| Some(*own) != step.commit.as_ref()) {
+            Some(commit) => context.api.find(builds::api_url(queue).path("/commits").id(commit)).await?,
+            None => None,
+        };
+    Ok(html! {
+        (parts::verdict(&step.state)) " " (parts::commit(step.commit.as_deref().unwrap_or_default()))
+        " on " (parts::link(&links::queue(queue), queue))
+        @if let Some(request) = request { " " span.soft { (builds::logs(queue, &request)) } }
+        @if own.is_some_and(|own| own.degree > Some(0.0)) { p.soft { "Its own build failed. This later commit includes it." } }
+    })
+}
+
+async fn packages(context: &Context, found: &Whereabouts) -> Read<Markup> {
+    let mut packages: Vec<Package> = Vec::new();
+    for id in Stage::Packages.of(found).filter_map(|step| step.package_id.as_deref()) {
+        packages.extend(context.api.find(Url::new("/packages").id(id)).await?);
+    }
+    Ok(html! {
+        ol.lines {
+            li {
+                @if let Some(first) = packages.first() { (context.recorded(&first.id, Some(&first.created_at)).await) }
+                ul.items.fact { @for package in &packages { (parts::package_item(package)) } }
+            }
+        }
+    })
+}
+
+fn running(step: &WhereStep) -> Markup {
+    let name = step.name.as_deref().unwrap_or_default();
+    html! {
+        (parts::external(step.url.as_deref().unwrap_or_default(), name))
+        @if step.state != "running" { bdi.soft { (step.message.strip_prefix(name).unwrap_or_default()) } }
+    }
+}

@@ -1,0 +1,139 @@
+//! The queues, and the first-parent line of one of them with its verdicts.
+
+use http::StatusCode;
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{
+    ValidationCommit, ValidationCommitPage, ValidationQueue, ValidationQueuePage, ValidationRequest, ValidationWhy,
+};
+
+use super::builds;
+use crate::console::api::Read;
+use crate::console::context::Context;
+use crate::console::links::{self, Url};
+use crate::console::page::Page;
+use crate::console::parts;
+
+const QUEUE_ROWS: usize = 25;
+const COMMIT_ROWS: usize = 24;
+
+/// Without `queue`, the line is that of the first queue that is red, or else whose newest commit is not green.
+pub(crate) async fn page(context: &Context) -> Read<Page> {
+    let listed = Url::new(builds::QUEUES).with("limit", QUEUE_ROWS).with_some("page", context.query.get("page"));
+    let queues: ValidationQueuePage = context.api.get(listed).await?;
+    let chosen = match context.query.get("queue") {
+        Some(name) => Some(context.api.get(builds::api_url(name)).await?),
+        None => queues
+            .items
+            .iter()
+            .min_by_key(|queue| (!builds::is_red(queue), queue.commits_since_green == Some(0)))
+            .cloned(),
+    };
+    let Some(chosen) = chosen else {
+        let help = html! {
+            p { "A queue is a branch that is built after each merge. Name it in the configuration of the nodes, under " code { "[[validation.queues]]" } "." }
+        };
+        return Ok(Page::state(StatusCode::OK, "Trunk", &html! { "No queue is configured." }, &help));
+    };
+    // A link to one queue shows that alone, so that its line is in view.
+    let is_one = context.query.get("queue").is_some();
+    let mut rows = Vec::new();
+    for queue in if is_one { std::slice::from_ref(&chosen) } else { &queues.items } {
+        rows.push(queue_row(context, queue).await?);
+    }
+    let main = html! {
+        header.head {
+            @if is_one && queues.items.len() > 1 { p.soft { a href=(links::TRUNK) { "All queues" } } }
+            h1 { "Trunk" }
+        }
+        ol.rows aria-label="Queues" { @for row in rows { (row) } }
+        @if !is_one { (parts::more(Url::new(links::TRUNK), queues.next.as_deref(), "More queues")) }
+        (line(context, &chosen).await?)
+    };
+    Ok(Page::new(if is_one { &chosen.name } else { "Trunk" }, main))
+}
+
+async fn queue_row(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
+    let failed = if builds::is_red(queue) { builds::latest_failure(context, queue).await? } else { None };
+    let green = queue.last_green.as_ref().filter(|_| !builds::is_red(queue));
+    let since = failed.as_ref().map(|failed| &*failed.state_since).or(green.map(|green| &*green.since));
+    let why: Option<ValidationWhy> = match queue.head.as_ref().filter(|head| head.degree.is_none()) {
+        Some(_) => context.api.find(builds::api_url(&queue.name).path("/why")).await?,
+        None => None,
+    };
+    Ok(html! {
+        li {
+            span.what { (parts::verdict(queue.colour.as_deref().unwrap_or_default())) } " " (context.recorded(&queue.name, since).await)
+            div.fact {
+                p { (parts::link(&links::queue(&queue.name), &queue.name)) @if queue.paused { " " span.pill { "paused" } } }
+                @if let Some(error) = &queue.source_error { p.bad { "The branch cannot be read: " bdi { (error) } } }
+                @if let Some(failed) = &failed { p { (builds::failure(queue, failed)) } }
+                @if let Some(why) = why { p { "The newest commit has no verdict: " (builds::with_age(context, &why.message)) } }
+                p.soft { (builds::last_green(queue)) }
+            }
+        }
+    })
+}
+
+async fn line(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
+    let url = builds::api_url(&queue.name).path("/commits").with("limit", COMMIT_ROWS);
+    let commits: ValidationCommitPage = context.api.get(url.with_some("page", context.query.get("commits"))).await?;
+    let mut rows = Vec::new();
+    for commit in &commits.items {
+        let request = builds::request(context, &queue.name, commit.request_id.as_deref()).await?;
+        rows.push(commit_row(context, queue, commit, request.as_ref()));
+    }
+    Ok(html! {
+        section #line {
+            h2 { bdi { (queue.name) } }
+            @if rows.is_empty() { p.nothing { "No commit has been ingested yet." } } @else { ol.rows.close.line { @for row in rows { (row) } } }
+            @if let Some(next) = commits.next { p.more { a href=(links::queue(&queue.name).with("commits", next)) rel="next" { "Older commits" } } }
+        }
+    })
+}
+
+fn commit_row(
+    context: &Context,
+    queue: &ValidationQueue,
+    commit: &ValidationCommit,
+    request: Option<&ValidationRequest>,
+) -> Markup {
+    let state = state_of(commit, request);
+    let is_last_green = queue.last_green.as_ref().is_some_and(|green| green.commit == commit.commit);
+    let remark = match state {
+        "red" => Some("Failed"),
+        "flaky" => Some("Passed after a failure"),
+        "given_up" => Some("No build finished"),
+        "building" => Some("Running"),
+        _ => None,
+    };
+    html! {
+        li.here[is_last_green] {
+            span.what { (parts::verdict(state)) } " " (context.when(Some(&commit.committed_at), None))
+            p.fact {
+                (parts::commit(&commit.commit)) " "
+                span {
+                    bdi { (commit.title) }
+                    @if let Some((remark, request)) = remark.zip(request) {
+                        br; span.soft { (remark) @if state != "building" { (builds::cause(request)) } ". " (builds::logs(&queue.name, request)) }
+                    }
+                }
+            }
+            @if is_last_green { span.mark { "Last green" } }
+        }
+    }
+}
+
+fn state_of(commit: &ValidationCommit, request: Option<&ValidationRequest>) -> &'static str {
+    let is_building =
+        request.and_then(|request| request.attempts.last()).is_some_and(|attempt| attempt.ended_at.is_none());
+    match (commit.degree, request.map(|request| request.state.as_str())) {
+        (Some(degree), _) if degree > 0.0 => "red",
+        (Some(_), _) if request.is_some_and(|request| request.flaky) => "flaky",
+        (Some(_), _) => "green",
+        (None, Some("processing")) if is_building => "building",
+        (None, Some("accepted" | "processing")) => "waiting",
+        (None, Some("given_up")) => "given_up",
+        (None, Some("cancelled")) => "cancelled",
+        (None, _) => "never_checked",
+    }
+}

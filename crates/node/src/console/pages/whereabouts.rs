@@ -1,0 +1,98 @@
+//! One change, from what was asked for to where it runs.
+
+use http::StatusCode;
+use maud::html;
+use plimsoll_wire::http::v1::{Projection, Whereabouts};
+use plimsoll_wire::problem::Problem;
+
+use super::steps::{self, Stage};
+use super::{artifact, waiting};
+use crate::console::api::Read;
+use crate::console::context::Context;
+use crate::console::links::{self, Url};
+use crate::console::page::Page;
+use crate::console::parts;
+
+pub(crate) async fn page(context: &Context) -> Read<Page> {
+    let text = context.query.trimmed("q").unwrap_or_default();
+    match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
+        Ok(found) if found.matches.is_empty() => change(context, &found).await,
+        Ok(found) => several(context, text, &found).await,
+        Err(problem) if problem.status == 404 => Ok(nothing(text, &problem)),
+        Err(problem) => Err(problem),
+    }
+}
+
+async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
+    let here = waiting::stage(found);
+    let mut rows = Vec::new();
+    for stage in Stage::ALL {
+        let (has_steps, is_here) = (stage.of(found).next().is_some(), Some(stage) == here);
+        let is_later = found.waiting_for.is_some() && Some(stage) > here;
+        if !has_steps && !is_here && !is_later {
+            continue;
+        }
+        rows.push(html! {
+            li.here[is_here].later[is_later] aria-current=[is_here.then_some("step")] data-key=(stage.name()) {
+                h2.what { (stage.name()) } " "
+                @if is_here { (waiting::explanation(context, found, stage)) }
+                @if has_steps { (steps::rows(context, found, stage).await?) } @else if is_later { p.fact { (stage.outlook()) } }
+            }
+        });
+    }
+    let title = found.title.as_ref().unwrap_or(&found.of);
+    let main = html! {
+        header.head {
+            @if found.title.is_some() || found.pr_url.is_some() {
+                p.soft { (parts::external(found.pr_url.as_deref().unwrap_or_default(), &found.of)) }
+            }
+            h1 { bdi { (title) } }
+            p.lead { (waiting::summary(context, found)) }
+        }
+        ol.rows.way { @for row in rows { (row) } }
+    };
+    Ok(Page::new(&found.of, main))
+}
+
+/// An artifact with several pull requests has a page that links to each.
+async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Page> {
+    let id = text.strip_prefix("artifact:").unwrap_or(text);
+    if found.matches.iter().all(|one| one.kind == "pull_request")
+        && let Ok(named) = context.api.get::<Projection>(artifact::api_url(id)).await
+        && named.produced_refs.len() >= found.matches.len()
+    {
+        return artifact::page(context, id).await;
+    }
+    let main = html! {
+        header.head { h1 { bdi { (text) } } p.lead { "Several things match. Choose one:" } }
+        ol.rows.close {
+            @for one in &found.matches {
+                li {
+                    span.what { (one.kind.replace('_', " ")) }
+                    p.fact {
+                        @if one.kind == "pull_request" && !one.message.is_empty() {
+                            (parts::link(&links::whereabouts(&one.of), &one.message)) " " bdi.soft { (one.of) }
+                        } @else {
+                            (parts::link(&links::whereabouts(&one.of), &one.of)) " " bdi.soft { (one.message) }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    Ok(Page::new(text, main))
+}
+
+fn nothing(text: &str, problem: &Problem) -> Page {
+    let lead = html! { "No pull request, commit, spec, package or digest here is called " q { bdi { (text) } } "." };
+    // The first sentence of the API says the same.
+    let hint = problem.detail.split_once(". ").map_or(&*problem.detail, |(_, hint)| hint);
+    let help = html! {
+        p { (parts::detail(hint)) }
+        p {
+            "Or search for it in the names of " a href=(Url::new(links::ARTIFACTS).with("search", text)) { "artifacts" }
+            " and " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."
+        }
+    };
+    Page::state(StatusCode::NOT_FOUND, "Nothing found", &lead, &help)
+}

@@ -1,0 +1,135 @@
+//! One visitor's request for one view.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::{Html, IntoResponse as _, Response};
+use futures_util::{StreamExt as _, stream};
+use http::request::Parts;
+use http::{HeaderValue, StatusCode, header};
+use maud::{PreEscaped, html};
+use plimsoll_wire::problem::Problem;
+use tokio::time::timeout;
+
+use super::api::{Api, Read};
+use super::context::Context;
+use super::form::Form;
+use super::frame::{Frame, Visitor};
+use super::page::Page;
+use super::state::Console;
+use super::view::View;
+use super::{links, session};
+use crate::http::access::Caller;
+use crate::http::error::ApiError;
+
+/// If the data takes longer, the frame is sent ahead of it, and says that it is loading.
+const LOADING_AFTER: Duration = Duration::from_millis(300);
+
+/// Where the frame is cut for that. No escaped text contains it.
+const CUT: &str = "<!--data-->";
+
+pub(super) struct Visit {
+    pub(super) api: Api,
+    pub(super) view: View,
+    pub(super) query: Form,
+    /// Whether its address is also a stream of pages.
+    pub(super) is_live: bool,
+    visitor: Visitor,
+    /// The path and the query.
+    address: String,
+}
+
+impl Visit {
+    pub(super) fn new(console: Arc<Console>, view: View, head: &Parts) -> Self {
+        let (visitor, headers) = session::identify(&console, &head.headers);
+        let query = Form::parse(head.uri.query().unwrap_or_default());
+        let address = head.uri.path_and_query().map_or(links::HOME, |address| address.as_str()).to_owned();
+        Self { api: Api { console, headers }, view, query, is_live: view != View::SignIn, visitor, address }
+    }
+
+    /// Authorizes the visit, and counts it as one request against the rate limit.
+    pub(super) fn admit(&self) -> Result<Caller, ApiError> {
+        let console = &self.api.console;
+        let caller = console.sessions.authorize_projections(&self.api.headers)?;
+        console.app.rate_limits.check(&caller)?;
+        Ok(caller)
+    }
+
+    pub(super) async fn respond(self) -> Response {
+        let context = match self.admit() {
+            Ok(_) => self.context().await,
+            Err(error) => Err(error.problem),
+        };
+        let (visit, context) = match context {
+            Ok(context) => (Arc::new(self), Arc::new(context)),
+            Err(problem) => return self.refuse(&problem),
+        };
+        let mut page = Box::pin({
+            let (visit, context) = (Arc::clone(&visit), Arc::clone(&context));
+            async move { visit.page(&context).await }
+        });
+        if let Ok(page) = timeout(LOADING_AFTER, &mut page).await {
+            return with_status(page.status, visit.document(Some(&context), &page));
+        }
+        let title = visit.view.section();
+        let loading = html! { div.loading role="status" { h1 { (title) } "Loading" } (PreEscaped(CUT)) };
+        let frame = visit.frame(Some(&context)).around(title, &loading);
+        let (before, after) = frame.split_once(CUT).expect("the frame contains its content");
+        let after = after.to_owned();
+        let rest = async move { html! { div.data { (page.await.main) } }.into_string() + &after };
+        let parts = stream::iter([before.to_owned()]).chain(stream::once(rest));
+        Html(Body::from_stream(parts.map(Ok::<_, Infallible>))).into_response()
+    }
+
+    /// The page as it is now.
+    pub(super) async fn render(&self) -> String {
+        match self.context().await {
+            Ok(context) => self.document(Some(&context), &self.page(&context).await),
+            Err(problem) => self.document(None, &self.page_of(&problem)),
+        }
+    }
+
+    /// The page for a problem.
+    pub(super) fn refuse(&self, problem: &Problem) -> Response {
+        let page = self.page_of(problem);
+        with_status(page.status, self.document(None, &page))
+    }
+
+    async fn context(&self) -> Read<Context> {
+        Context::read(self.api.clone(), self.query.clone()).await
+    }
+
+    async fn page(&self, context: &Context) -> Page {
+        Box::pin(self.view.page(context)).await.unwrap_or_else(|problem| self.page_of(&problem))
+    }
+
+    fn page_of(&self, problem: &Problem) -> Page {
+        if !matches!(problem.status, 401 | 403) {
+            return Page::of_problem(self.view.section(), problem, self.is_live);
+        }
+        if self.view == View::SignIn {
+            return Page::sign_in(StatusCode::OK, self.query.get("next").unwrap_or(links::HOME), None);
+        }
+        let refusal = "Your token is no longer accepted: it was removed or replaced on the node. Sign in again, and you are back on this page.";
+        Page::sign_in(StatusCode::UNAUTHORIZED, &self.address, (self.visitor == Visitor::Refused).then_some(refusal))
+    }
+
+    fn document(&self, context: Option<&Context>, page: &Page) -> String {
+        self.frame(context).around(&page.title, &html! { div.data { (page.main) } })
+    }
+
+    fn frame<'a>(&'a self, context: Option<&'a Context>) -> Frame<'a> {
+        Frame { view: self.view, visitor: &self.visitor, address: &self.address, context, is_live: self.is_live }
+    }
+}
+
+fn with_status(status: StatusCode, document: String) -> Response {
+    let mut response = (status, Html(document)).into_response();
+    if status == StatusCode::UNAUTHORIZED {
+        // HTTP requires a challenge. Browsers show no dialog for this scheme.
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Cookie realm=\"plimsoll\""));
+    }
+    response
+}

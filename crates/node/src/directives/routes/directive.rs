@@ -1,0 +1,289 @@
+//! `/directives` and `/directives/{id}`.
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, Uri, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::directives::{
+    self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Invalid, Patch, WriteDraft,
+};
+use plimsoll_domain::ledger::{EventBody, Expected, RevisionNumber};
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::http::v1::{
+    Directive, DirectivePage, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective,
+};
+use plimsoll_wire::problem::Kind;
+
+use crate::app::App;
+use crate::directives::directive_cache::CachedDirective;
+use crate::http::access::Scope;
+use crate::http::error::ApiError;
+use crate::http::extract::{
+    MediaType, PLIMSOLL_CONSISTENCY, Query, check_media_type, expected_version, from_json, name_in_path, read_up_to,
+    segment_text,
+};
+use crate::http::ledger::{Reading, Writing, entity_tag, not_found, to_json};
+use crate::http::page::{self, List};
+use crate::http::problems::{OfLedgerRead, OfLedgerWrite};
+use crate::http::response::json;
+#[cfg(doc)]
+use crate::projections::routes::cursor;
+
+/// Any text of a directive fits, though JSON may have each byte as six.
+const BODY_BYTES_MAX: usize = 6 * GOAL_BYTES_MAX + (64 << 10);
+
+/// The directive a path names.
+pub(super) fn directive_in_path(uri: &Uri) -> Result<DirectiveId, ApiError> {
+    name_in_path(uri, "/directives/", "id", DirectiveId::parse)
+}
+
+/// A directive that is not retired.
+pub(super) fn active(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId) -> Result<directives::Directive, ApiError> {
+    let found = ledger.directive(tenant, id)?.ok_or_else(|| not_found("directive"))?;
+    if found.is_retired {
+        return Err(ApiError::new(Kind::NotFound, "the directive was retired; its revisions can be read"));
+    }
+    Ok(found)
+}
+
+/// The directive without its text, as clients see it.
+fn summary(directive: &directives::Directive) -> DirectiveSummary {
+    DirectiveSummary {
+        id: directive.id.to_string(),
+        title: directive.title.as_ref().map(ToString::to_string),
+        pr_url: directive.pull_request.as_ref().map(ToString::to_string),
+        pr_branch: directive.branch.as_ref().map(ToString::to_string),
+        version: directive.version.number(),
+        open_revision: directive.open.last().copied().map(RevisionNumber::number),
+        latest_merged_revision: directive.latest_merged.map(RevisionNumber::number),
+        created_at: directive.created_at.to_text(),
+        updated_at: directive.written_at.to_text(),
+    }
+}
+
+/// List directives
+///
+/// All directives of the tenant, without their texts, the latest changes first. Retired ones are left out.
+#[utoipa::path(
+    get,
+    path = "/directives",
+    tag = "directives",
+    params(
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
+        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
+            the newest ones can be missing."),
+    ),
+    responses((status = 200, description = "A page of the list.", body = DirectivePage), OfLedgerRead),
+)]
+pub(super) async fn list_directives(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    let query = Query::parse(&head.uri, &["limit", "page"])?;
+    let before = page::event(&query, List::Directives, &reading.epochs()?)?;
+    let page = reading.ledger.ledger().directives(&reading.tenant, before, page::limit(&query)?)?;
+    let epochs = reading.epochs()?;
+    Ok(reading.answer(&DirectivePage {
+        items: page.directives.iter().map(summary).collect(),
+        next: page.next.map(|event| page::encode_event(List::Directives, event, &epochs)),
+    }))
+}
+
+/// Read a directive
+#[utoipa::path(
+    get,
+    path = "/directives/{id}",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
+            the newest ones can be missing."),
+    ),
+    responses(
+        (status = 200, description = "The directive.", body = Directive, headers(
+            ("ETag" = String, description = "The version, in double quotes, for `If-Match`."),
+        )),
+        OfLedgerRead,
+    ),
+)]
+pub(super) async fn get_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    let id = directive_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let found = active(reading.ledger.ledger(), &reading.tenant, &id).map_err(|error| reading.aged(error))?;
+    Ok(answer(&reading, whole(&reading, &found)?))
+}
+
+/// The directive with its text.
+fn whole(reading: &Reading<'_>, directive: &directives::Directive) -> Result<CachedDirective, LedgerError> {
+    let goal = reading.ledger.ledger().text(&reading.tenant, &directive.goal)?.to_string();
+    let json = to_json(&Directive { summary: summary(directive), goal }).into();
+    Ok(CachedDirective { json, entity_tag: entity_tag(directive.version) })
+}
+
+fn answer(reading: &Reading<'_>, CachedDirective { json, entity_tag }: CachedDirective) -> Response {
+    let mut response = reading.answer_ready(json);
+    response.headers_mut().insert(header::ETAG, entity_tag);
+    response
+}
+
+/// The answer to the plainest request for a directive, without the router: as [`cursor::fast_path`] for a cursor.
+pub(crate) fn fast_path(app: &App, uri: &Uri, headers: &http::HeaderMap) -> Option<Response> {
+    let segment = uri.path().strip_prefix("/directives/")?;
+    // With one more segment it is another route.
+    let is_directive = !segment.contains('/');
+    if !is_directive || uri.query().is_some() || headers.contains_key(&PLIMSOLL_CONSISTENCY) {
+        return None;
+    }
+    let caller = app.access.authorize(headers, Scope::Read).ok()?;
+    let id = DirectiveId::parse(segment_text(segment)?.into_owned()).ok()?;
+    let reading = Reading::at_once(app, caller)?;
+    let cached = cached(app, &reading, &id)?;
+    app.rate_limits.check(&reading.caller()).ok()?;
+    Some(answer(&reading, cached))
+}
+
+/// Returns an active directive from the cache, or reads and caches it.
+fn cached(app: &App, reading: &Reading<'_>, id: &DirectiveId) -> Option<CachedDirective> {
+    let ledger = reading.ledger.ledger();
+    let as_of = ledger.directive_as_of(&reading.tenant, id);
+    let name = (reading.tenant.clone(), id.clone());
+    if let Some(cached) = as_of.and_then(|as_of| app.requests.directive_cache.get(&name, as_of)) {
+        return Some(cached);
+    }
+    let found = active(ledger, &reading.tenant, id).ok()?;
+    let cached = whole(reading, &found).ok()?;
+    if let Some(as_of) = as_of {
+        app.requests.directive_cache.keep(name, as_of, &cached);
+    }
+    Some(cached)
+}
+
+/// Write a directive
+///
+/// Without a condition, this creates a directive, or changes nothing if it already has this content. To replace an existing text, give its
+/// version in `If-Match`: this protects newer changes of other clients. If the request adds a new pull request, the resulting text is saved
+/// as a revision.
+#[utoipa::path(
+    put,
+    path = "/directives/{id}",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("If-Match" = Option<String>, Header, description = "The version to replace, in double quotes, or `*` for any.", example = "\"3\""),
+        ("If-None-Match" = Option<String>, Header, description = "`*`: write only if there is no such directive yet.", example = "*"),
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+    ),
+    request_body = PutDirective,
+    responses(
+        (status = 200, description = "The directive was changed, or already had this content.", body = DirectiveWritten, headers(
+            ("ETag" = String, description = "The version, in double quotes."),
+        )),
+        (status = 201, description = "The directive was created.", body = DirectiveWritten, headers(
+            ("ETag" = String, description = "The version, in double quotes."),
+        )),
+        OfLedgerWrite,
+    ),
+)]
+pub(super) async fn put_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    let id = directive_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let expected = expected_version(&head.headers)?;
+    check_media_type(&head.headers, MediaType::Json)?;
+    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+    let content: Content = WriteDraft::from(from_json::<PutDirective>(&body)?).into_content()?;
+    // A write without a condition never replaces a directive.
+    let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
+    written(&writing, Command::Put { id, content, expected }, makes_new).await
+}
+
+/// Change some fields of a directive
+///
+/// A merge patch (RFC 7396): omitted fields stay as they are, and `null` removes a field. To change the text, give the version to replace
+/// in `If-Match`.
+#[utoipa::path(
+    patch,
+    path = "/directives/{id}",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("If-Match" = Option<String>, Header, description = "The version to change, in double quotes, or `*` for any.", example = "\"3\""),
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+    ),
+    request_body(content = PatchDirective, content_type = "application/merge-patch+json"),
+    responses(
+        (status = 200, description = "The directive was changed, or already had this content.", body = DirectiveWritten, headers(
+            ("ETag" = String, description = "The version, in double quotes."),
+        )),
+        OfLedgerWrite,
+    ),
+)]
+pub(super) async fn patch_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    let id = directive_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let expected = expected_version(&head.headers)?;
+    check_media_type(&head.headers, MediaType::MergePatch)?;
+    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+    let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch()?;
+    written(&writing, Command::Patch { id, patch, expected }, false).await
+}
+
+/// Retire a directive
+///
+/// The directive is no longer listed and cannot be read; its revisions stay readable. A later `PUT` brings it back. Retiring it again
+/// changes nothing.
+#[utoipa::path(
+    delete,
+    path = "/directives/{id}",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("If-Match" = Option<String>, Header, description = "The version to retire, in double quotes, or `*` for any.", example = "\"3\""),
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+    ),
+    responses((status = 204, description = "The directive is retired."), OfLedgerWrite),
+)]
+pub(super) async fn delete_directive(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
+    let (head, _) = request.into_parts();
+    let writing = Writing::begin(&app, &head.headers)?;
+    let id = directive_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    writing.submit(Command::Retire { id, expected: expected_version(&head.headers)? }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Submits a write of a directive, and builds the response. A repeated request finds the same event, and so gets the same answer.
+async fn written(writing: &Writing<'_>, command: Command, makes_new: bool) -> Result<Response, ApiError> {
+    let by = writing.submit(command).await?;
+    let ledger = writing.ledger.ledger();
+    let event = ledger.event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
+    let event = event.event().map_err(LedgerError::from)?;
+    // If the write changed nothing, the event is that of an earlier command.
+    let is_its_own = event.origin.command == writing.id;
+    let EventBody::Directives(directives::Event::Written { mut directive, frozen }) = event.body else {
+        return Err(not_found("directive"));
+    };
+    if !is_its_own {
+        // Pull requests may have come to another state since.
+        let present = ledger.directive(&writing.tenant, &directive.id)?.filter(|present| present.written_by == by);
+        directive = present.map_or(directive, Box::new);
+    }
+    let frozen = frozen.filter(|_| is_its_own);
+    let status = if is_its_own && makes_new { StatusCode::CREATED } else { StatusCode::OK };
+    let body = DirectiveWritten { summary: summary(&directive), frozen_revision: frozen.map(RevisionNumber::number) };
+    Ok((status, [(header::ETAG, entity_tag(directive.version))], json(&body)).into_response())
+}
+
+impl From<Invalid> for ApiError {
+    fn from(invalid: Invalid) -> Self {
+        Self::new(Kind::InvalidField, invalid.to_string()).in_field(invalid.field)
+    }
+}

@@ -1,0 +1,72 @@
+//! `PUT /pull-requests/state`.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_wire::http::v1::PutPullRequestState;
+use plimsoll_wire::problem::Kind;
+
+use crate::app::App;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::Query;
+use crate::http::ledger::Writing;
+use crate::http::problems::OfLedgerWrite;
+use crate::http::response::json;
+
+/// Report the state of a pull request
+///
+/// Reporting a known state again changes nothing, and a merged pull request stays merged. You can report a pull request before a directive
+/// has it: the state is stored, and applies later. With `merge_commit`, `GET /where` finds the change on its branch even if the commit's
+/// title lacks the number. A later `merge_commit` corrects an earlier one.
+#[utoipa::path(
+    put,
+    path = "/pull-requests/state",
+    tag = "directives",
+    params(
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+    ),
+    request_body = PutPullRequestState,
+    responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),
+)]
+pub(super) async fn put_state(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    Query::none(&head.uri)?;
+    let report: PutPullRequestState = writing.receive_json(&app, &head, body).await?;
+
+    let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
+    let state: PullRequestState = report.pr_state.parse().map_err(|rule| invalid("pr_state", rule))?;
+    let merge_commit = report.merge_commit.as_deref().map(|commit| merge_commit(commit, state)).transpose()?;
+    let known = PutPullRequestState {
+        pr_url: url.to_string(),
+        pr_state: state.name().to_owned(),
+        merge_commit: merge_commit.as_ref().map(ToString::to_string),
+    };
+    let told = Report { url: url.clone(), state, updated_at: None, repository: None };
+    match writing.try_to_submit(Command::RecordPullRequest(told)).await {
+        // Older versions know only pull requests that a directive has named.
+        Err(SubmitError::UpgradeNeeded) => writing
+            .submit(Command::ReportPullRequest { url: url.clone(), state })
+            .await
+            .map_err(|error| match error.problem.known_kind() {
+                Some(Kind::NotFound) => ApiError::new(Kind::NotFound, "no directive names this pull request"),
+                _ => error,
+            })?,
+        outcome => outcome.map_err(|error| writing.api_error(error))?,
+    };
+    if let Some(commit) = merge_commit {
+        let recorded = writing.submit_as(writing.id.next(), Command::RecordMerge { url, commit }).await;
+        recorded.map_err(|error| writing.api_error(error))?;
+    }
+    Ok(json(&known))
+}
+
+fn merge_commit(text: &str, state: PullRequestState) -> Result<CommitId, ApiError> {
+    if state != PullRequestState::Merged {
+        return Err(invalid("merge_commit", "needs the pr_state merged"));
+    }
+    CommitId::parse(text).map_err(|rule| invalid("merge_commit", rule))
+}

@@ -1,0 +1,161 @@
+//! `/directives/{id}/revisions`: what a directive said when each pull request was raised for it.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::RevisionNumber;
+use plimsoll_domain::ledger::directives::{DirectiveId, PullRequestState, Revision};
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
+use plimsoll_wire::problem::Kind;
+
+use super::directive::directive_in_path;
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::Query;
+use crate::http::ledger::{Reading, not_found};
+use crate::http::page::{self, List};
+use crate::http::problems::OfLedgerRead;
+
+/// A page ends after this many bytes of texts: the rest is on the next one.
+const PAGE_BYTES_MAX: usize = 8 << 20;
+
+/// List the revisions of a directive
+///
+/// The text at the time of each pull request that was opened for the directive, newest first. A retired directive keeps its revisions.
+#[utoipa::path(
+    get,
+    path = "/directives/{id}/revisions",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("content" = Option<bool>, Query, description = "`false` leaves out the texts."),
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of revisions. The default is 100."),
+        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
+            the newest ones can be missing."),
+    ),
+    responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
+)]
+pub(super) async fn list_revisions(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    let id = directive_in_path(&head.uri)?;
+    let query = Query::parse(&head.uri, &["content", "limit", "page"])?;
+    let with_content = match query.get("content") {
+        None | Some("true") => true,
+        Some("false") => false,
+        Some(_) => return Err(ApiError::bad_request("content", "must be true or false")),
+    };
+    let before = page::page(&query, List::Revisions, |number| number.parse().ok().map(RevisionNumber::new))?;
+    let ledger = reading.ledger.ledger();
+    if ledger.directive(&reading.tenant, &id)?.is_none() {
+        return Err(reading.not_found("directive"));
+    }
+    let page = ledger.revisions(&reading.tenant, &id, before, page::limit(&query)?)?;
+    let (mut next, mut bytes, mut revisions) = (page.next, 0, Vec::with_capacity(page.revisions.len()));
+    for revision in page.revisions {
+        if bytes > PAGE_BYTES_MAX {
+            next = Some(revision.number.next());
+            break;
+        }
+        let revision = seen(ledger, &reading.tenant, &revision, with_content)?;
+        bytes += revision.content.as_ref().map_or(0, String::len);
+        revisions.push(revision);
+    }
+    let next = next.map(|number| page::encode(List::Revisions, &number.to_string()));
+    Ok(reading.answer(&DirectiveRevisions { revisions, next }))
+}
+
+/// List the revisions of a directive
+///
+/// An alias of `GET /directives/{id}/revisions`.
+#[utoipa::path(
+    get,
+    path = "/api/v1/directives/{id}/revisions",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("content" = Option<bool>, Query, description = "`false` leaves out the texts."),
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of revisions. The default is 100."),
+        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
+            the newest ones can be missing."),
+    ),
+    responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
+)]
+pub(super) async fn list_revisions_of_before(app: State<App>, request: Request) -> Result<Response, ApiError> {
+    list_revisions(app, request).await
+}
+
+/// Read a revision
+#[utoipa::path(
+    get,
+    path = "/directives/{id}/revisions/{version}",
+    tag = "directives",
+    params(
+        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        ("version" = String, Path, pattern = "^([1-9][0-9]*|latest|latest-merged)$",
+            description = "The number of the revision, `latest`, or `latest-merged`.", example = "latest"),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
+            the newest ones can be missing."),
+    ),
+    responses((status = 200, description = "The revision.", body = DirectiveRevision), OfLedgerRead),
+)]
+pub(super) async fn get_revision(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    let id = directive_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let version = head.uri.path().rsplit('/').next().unwrap_or_default();
+    let ledger = reading.ledger.ledger();
+    let revision = named(ledger, &reading.tenant, &id, version).map_err(|error| reading.aged(error))?;
+    Ok(reading.answer(&seen(ledger, &reading.tenant, &revision, true)?))
+}
+
+/// The revision that a path names: by its number, as the latest, or as the latest that was merged.
+pub(super) fn named(ledger: &Ledger, tenant: &TenantId, id: &DirectiveId, version: &str) -> Result<Revision, ApiError> {
+    let directive = ledger.directive(tenant, id)?.ok_or_else(|| not_found("directive"))?;
+    let number = match version {
+        "latest" => Some(directive.revisions),
+        "latest-merged" => directive.latest_merged,
+        digits => match digits.strip_prefix('v').unwrap_or(digits).parse() {
+            Ok(number) => Some(RevisionNumber::new(number)),
+            Err(_) => {
+                let detail = "must be the number of a revision, latest, or latest-merged";
+                return Err(ApiError::bad_request("version", detail));
+            }
+        },
+    };
+    let revision = number.map(|number| ledger.revision(tenant, id, number)).transpose()?.flatten();
+    revision.ok_or_else(|| {
+        let detail = match (directive.revisions.number(), version) {
+            (0, _) => "the directive has no revision yet: a pull request freezes the first one".to_owned(),
+            (_, "latest-merged") => "no pull request of the directive was merged yet".to_owned(),
+            (latest, version) => format!("there is no revision {version}: the latest is {latest}"),
+        };
+        ApiError::new(Kind::NotFound, detail)
+    })
+}
+
+/// A revision as clients see it.
+fn seen(
+    ledger: &Ledger,
+    tenant: &TenantId,
+    revision: &Revision,
+    with_content: bool,
+) -> Result<DirectiveRevision, LedgerError> {
+    let content = with_content.then(|| ledger.text(tenant, &revision.content)).transpose()?;
+    let pull_request = ledger.pull_request(tenant, &revision.pull_request)?;
+    let state = pull_request.map_or(PullRequestState::Open, |pull_request| pull_request.state);
+    Ok(DirectiveRevision {
+        id: format!("{}@{}", revision.directive, revision.number),
+        directive_id: revision.directive.to_string(),
+        content: content.map(|content| content.to_string()),
+        pr_url: revision.pull_request.to_string(),
+        pr_branch: revision.branch.as_ref().map(ToString::to_string),
+        pr_state: state.name().to_owned(),
+        version: revision.number.number(),
+        frozen_at: revision.frozen_at.to_text(),
+    })
+}

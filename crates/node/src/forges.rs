@@ -1,0 +1,3 @@
+//! Adapters for forges. Each turns its own wire format into commands of the ledger.
+
+pub mod github;

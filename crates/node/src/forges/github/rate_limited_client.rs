@@ -1,0 +1,147 @@
+//! Sends requests with one GitHub token, within its rate limits, and counts their outcomes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{HeaderValue, StatusCode, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::options::WallClock;
+
+use super::api::{API_VERSION, Api, error_message};
+use super::metrics::{GithubMetrics, Outcome};
+use super::options::ApiAddress;
+use super::rate_limit::RateLimit;
+use super::response_class::{Allowance, ResponseClass};
+use crate::http::remote_server::{Answer, Unanswered};
+
+/// A client that backs off when GitHub asks for it.
+pub(crate) struct RateLimitedClient {
+    api: Api,
+    tenant: TenantId,
+    clock: WallClock,
+    metrics: Arc<GithubMetrics>,
+    /// The remaining rate limit, as GitHub last reported it.
+    allowance: Option<Allowance>,
+    limit: RateLimit,
+}
+
+/// A successful response.
+#[derive(Debug)]
+pub(super) enum Found {
+    Content(Answer),
+    /// It is as it was when the entity tag was given.
+    Unchanged,
+    /// It is at another path.
+    Moved(String),
+}
+
+/// Why polling has failed.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum PollError {
+    /// The token cannot see it.
+    Absent,
+    /// It is gone, or GitHub rejects such requests, and says why.
+    Rejected(String),
+    /// The token is not known.
+    Refused,
+    /// No request may come for that long.
+    Limited(Duration),
+    /// GitHub has an error, or says what cannot be read.
+    Failed(String),
+    /// GitHub does not answer.
+    Unanswered(String),
+    /// The ledger takes no reports.
+    NotTaken,
+}
+
+impl RateLimitedClient {
+    pub(crate) fn new(api: Api, tenant: TenantId, clock: WallClock, metrics: Arc<GithubMetrics>) -> Self {
+        Self { api, tenant, clock, metrics, allowance: None, limit: RateLimit::default() }
+    }
+
+    pub(super) const fn tenant(&self) -> &TenantId {
+        &self.tenant
+    }
+
+    pub(super) const fn address(&self) -> &ApiAddress {
+        self.api.address()
+    }
+
+    /// The time that long ago, as texts of GitHub compare with it.
+    pub(super) fn time_before(&self, ago: Duration) -> String {
+        let ago = u64::try_from(ago.as_nanos()).unwrap_or(u64::MAX);
+        let then = UnixNanos::new((self.clock)().get().saturating_sub(ago));
+        let mut text = then.to_text();
+        text.truncate("2026-04-22T18:04:11".len());
+        text
+    }
+
+    /// Whether more than half of the token's requests is left. The other half is for lists of changes.
+    pub(super) fn has_plenty(&self) -> bool {
+        self.allowance.is_none_or(|Allowance { remaining, limit }| remaining > limit / 2)
+    }
+
+    /// Sends a `GET`, which is conditional if there is an entity tag.
+    pub(super) async fn get(&mut self, path: &str, known: Option<&HeaderValue>) -> Result<Found, PollError> {
+        if let Some(wait) = self.limit.wait() {
+            return Err(PollError::Limited(wait));
+        }
+        let answer = match self.api.get(path, known).await {
+            Ok(answer) => answer,
+            Err(error @ (Unanswered::TooLong(_) | Unanswered::Path(_))) => {
+                self.metrics.count(Outcome::Failed);
+                return Err(PollError::Failed(error.to_string()));
+            }
+            Err(error) => {
+                self.metrics.count(Outcome::Unanswered);
+                return Err(PollError::Unanswered(error.to_string()));
+            }
+        };
+        let class = self.limit.observe(&answer, (self.clock)());
+        self.metrics.count(outcome(class));
+        if let Some(allowance) = Allowance::of(&answer.headers) {
+            self.allowance = Some(allowance);
+            self.metrics.has_left(&self.tenant, allowance.remaining);
+        }
+        match class {
+            ResponseClass::Content => Ok(Found::Content(answer)),
+            ResponseClass::Unchanged => Ok(Found::Unchanged),
+            ResponseClass::Moved => {
+                let to = answer.headers.get(header::LOCATION).and_then(|to| to.to_str().ok()).unwrap_or_default();
+                let here = self.address().path_here(to).map(Found::Moved);
+                here.ok_or_else(|| PollError::Rejected(format!("it has moved to {to:?}, which is not at github_api")))
+            }
+            ResponseClass::Absent => Err(PollError::Absent),
+            ResponseClass::Rejected => Err(PollError::Rejected(explained(&answer))),
+            ResponseClass::Refused => Err(PollError::Refused),
+            ResponseClass::Limited(limit) => Err(PollError::Limited(limit.wait())),
+            ResponseClass::Failed => Err(PollError::Failed(format!("the answer has status {}", answer.status))),
+        }
+    }
+}
+
+/// Why GitHub rejects a request, in its own words.
+fn explained(answer: &Answer) -> String {
+    let said = error_message(answer);
+    let hint = match answer.status {
+        StatusCode::GONE => format!(
+            ": the repository is deleted, or GitHub has ended version {API_VERSION} of its API, which a newer \
+             plimsoll does not need"
+        ),
+        _ => String::new(),
+    };
+    format!("the answer has status {} {said:?}{hint}", answer.status)
+}
+
+const fn outcome(class: ResponseClass) -> Outcome {
+    match class {
+        ResponseClass::Content => Outcome::Changed,
+        ResponseClass::Unchanged => Outcome::Unchanged,
+        ResponseClass::Moved => Outcome::Moved,
+        ResponseClass::Absent => Outcome::Absent,
+        ResponseClass::Refused => Outcome::Refused,
+        ResponseClass::Limited(_) => Outcome::Limited,
+        ResponseClass::Rejected | ResponseClass::Failed => Outcome::Failed,
+    }
+}

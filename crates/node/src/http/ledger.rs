@@ -1,0 +1,294 @@
+//! The steps that all reads and writes of the ledger share, and the mapping of its errors.
+//!
+//! - [`directives`], [`directive_tree`], [`revisions`], [`comparison`]: directives, and what they said once.
+//! - [`pull_requests`]: where pull requests stand; [`webhooks`]: the same, told by GitHub.
+//! - [`packages`], [`package_list`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
+//!   kept.
+//! - [`validation`]: queues, their requests and commits, and workers.
+//! - [`environments`]: what runs where. [`whereabouts`]: how far a change has come.
+//! - [`events`]: what has happened; [`event_origin`]: by whom, and where.
+//! - [`form`]: forms with a file.
+//! - [`administration`]: forms, recovers and verifies the ledger. [`backup`]: reads all data of the node.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::{IntoResponse as _, Response};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, header};
+use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epochs, Sequence, Version, epochs};
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::problem::Kind;
+use serde::de::DeserializeOwned;
+
+use super::access::{Caller, Scope};
+use super::body_memory::BodyReservation;
+use super::concurrency_limits::Permit;
+use super::error::{ApiError, OPERATOR_RETRY};
+use super::extract::{IDEMPOTENCY_KEY, command_id, command_id_text, from_json, read_whole, wants_latest};
+use super::freshness::STALENESS_MS;
+use super::response::{APPLICATION_JSON, CACHE_CONTROL};
+use crate::app::App;
+
+pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
+
+/// How long a client should wait for an election.
+pub(crate) const ELECTION_RETRY: Duration = Duration::from_secs(1);
+
+/// This node's part in the ledger.
+pub(crate) fn ledger_of(app: &App) -> Result<&Consensus, ApiError> {
+    app.ledger.as_ref().ok_or_else(|| {
+        let detail = "this node does not take part in the ledger: see its log";
+        ApiError::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY)
+    })
+}
+
+/// The staleness of the local copy, as a header.
+pub(crate) fn age_of(ledger: &Consensus) -> HeaderValue {
+    let millis = ledger.staleness().map(|staleness| staleness.as_nanos().div_ceil(1_000_000));
+    match millis.and_then(|millis| u64::try_from(millis).ok()) {
+        Some(millis) => HeaderValue::from(millis),
+        None => HeaderValue::from_static("unknown"),
+    }
+}
+
+/// A tenant's request to read.
+pub(crate) struct Reading<'a> {
+    pub(crate) ledger: &'a Consensus,
+    pub(crate) tenant: TenantId,
+    pub(crate) has_token: bool,
+    /// The staleness header of the response.
+    pub(crate) age: HeaderValue,
+}
+
+impl<'a> Reading<'a> {
+    /// Waits for the latest, where the client asks for that, or where this node may have shown more than it has now.
+    pub(crate) async fn begin(app: &'a App, headers: &HeaderMap) -> Result<Self, ApiError> {
+        let caller = app.authorize(headers, Scope::Read)?;
+        let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
+        let has_caught_up = ledger.prepare_read(wants_latest).await?;
+        Ok(Self::of(ledger, caller, if has_caught_up { HeaderValue::from_static("0") } else { age_of(ledger) }))
+    }
+
+    /// To be read after the events whose floors are wanted.
+    pub(crate) fn epochs(&self) -> Result<Epochs, LedgerError> {
+        epochs(&self.ledger.ledger().tenant(&self.tenant))
+    }
+
+    /// Reads what is here, where that can be done without a wait.
+    pub(crate) fn at_once(app: &'a App, caller: Caller) -> Option<Self> {
+        let ledger = app.ledger.as_ref()?;
+        let is_readable = ledger.check_readable().is_ok() && !ledger.reads_may_go_back();
+        is_readable.then(|| Self::of(ledger, caller, age_of(ledger)))
+    }
+
+    pub(crate) fn of(ledger: &'a Consensus, Caller { tenant, has_token }: Caller, age: HeaderValue) -> Self {
+        Self { ledger, tenant, has_token, age }
+    }
+
+    pub(crate) fn caller(&self) -> Caller {
+        Caller { tenant: self.tenant.clone(), has_token: self.has_token }
+    }
+
+    /// A 404 with the staleness header, as the item may not have arrived yet.
+    pub(crate) fn not_found(&self, what: &str) -> ApiError {
+        self.aged(not_found(what))
+    }
+
+    /// Adds the staleness header to an error.
+    pub(crate) fn aged(&self, error: ApiError) -> ApiError {
+        error.header(STALENESS_MS, self.age.clone())
+    }
+
+    /// An answer of JSON.
+    pub(crate) fn answer(&self, body: &impl serde::Serialize) -> Response {
+        self.answer_ready(to_json(body))
+    }
+
+    /// The same, where it is JSON already.
+    pub(crate) fn answer_ready(&self, json: impl Into<Body>) -> Response {
+        let headers = [
+            (header::CONTENT_TYPE, APPLICATION_JSON),
+            (header::CACHE_CONTROL, CACHE_CONTROL),
+            (STALENESS_MS, self.age.clone()),
+        ];
+        (headers, json.into()).into_response()
+    }
+}
+
+pub(crate) fn to_json(body: &impl serde::Serialize) -> Vec<u8> {
+    // Most answers fit, and need not be moved as they grow.
+    let mut json = Vec::with_capacity(1 << 10);
+    serde_json::to_writer(&mut json, body).expect("texts and numbers are JSON, and memory takes all of it");
+    json
+}
+
+/// An authorized request to write.
+pub(crate) struct Writing<'a> {
+    pub(crate) ledger: &'a Consensus,
+    pub(crate) tenant: TenantId,
+    pub(crate) actor: Actor,
+    pub(crate) id: CommandId,
+    /// `None` while the body arrives.
+    pub(crate) permit: Option<Permit>,
+}
+
+impl<'a> Writing<'a> {
+    pub(crate) fn begin(app: &'a App, headers: &HeaderMap) -> Result<Self, ApiError> {
+        Self::begin_with(app, headers, Scope::Write)
+    }
+
+    pub(crate) fn begin_with(app: &'a App, headers: &HeaderMap, scope: Scope) -> Result<Self, ApiError> {
+        let (tenant, actor) = app.identify(headers, scope)?;
+        let ledger = ledger_of(app)?;
+        let id = command_id(headers)?.unwrap_or_else(|| ledger.draw_command_id());
+        let permit = Some(app.requests.limits.ledger_writes.acquire_for(&tenant)?);
+        Ok(Self { ledger, tenant, actor, id, permit })
+    }
+
+    /// Reads a body, and takes its memory from the tenant's part. The permit is released meanwhile, so that slow clients do not block other
+    /// writes.
+    pub(crate) async fn receive<Body, Reading: Future<Output = Result<Body, ApiError>>>(
+        &mut self,
+        app: &App,
+        read: impl FnOnce(BodyReservation) -> Reading,
+    ) -> Result<Body, ApiError> {
+        self.permit = None;
+        let body = read(app.requests.body_memory.of_tenant(&self.tenant)).await?;
+        self.permit = Some(app.requests.limits.ledger_writes.acquire_for(&self.tenant)?);
+        Ok(body)
+    }
+
+    pub(crate) async fn receive_json<T: DeserializeOwned>(
+        &mut self,
+        app: &App,
+        head: &Parts,
+        body: Body,
+    ) -> Result<T, ApiError> {
+        from_json(&self.receive(app, |room| read_whole(room, &head.headers, body)).await?)
+    }
+
+    /// Submits the request's command. Returns the event that answers it.
+    pub(crate) async fn submit(&self, body: impl Into<CommandBody>) -> Result<Sequence, ApiError> {
+        self.try_to_submit(body).await.map_err(|error| self.api_error(error))
+    }
+
+    /// The same, for callers that handle refusals.
+    pub(crate) async fn try_to_submit(&self, body: impl Into<CommandBody>) -> Result<Sequence, SubmitError> {
+        self.submit_as(self.id.clone(), body).await
+    }
+
+    /// Submits a command that creates something with a random id, and retries if the id is taken.
+    pub(crate) async fn submit_drawn<Body: Into<CommandBody>>(
+        &self,
+        body: impl Fn() -> Body,
+    ) -> Result<Sequence, ApiError> {
+        loop {
+            match self.try_to_submit(body()).await {
+                Err(SubmitError::Refused(ledger::Refusal::IdTaken)) => {}
+                outcome => return outcome.map_err(|error| self.api_error(error)),
+            }
+        }
+    }
+
+    /// Converts an error. If the outcome is unknown, it has the idempotency key for a retry.
+    pub(crate) fn api_error(&self, error: SubmitError) -> ApiError {
+        let is_unknown = error == SubmitError::OutcomeUnknown;
+        let api_error = ApiError::from(error);
+        if is_unknown { api_error.header(IDEMPOTENCY_KEY.clone(), command_id_text(&self.id)) } else { api_error }
+    }
+
+    /// Submits a command under its own id, for a request that makes several.
+    pub(crate) async fn submit_as(&self, id: CommandId, body: impl Into<CommandBody>) -> Result<Sequence, SubmitError> {
+        let body = body.into();
+        self.ledger.submit(Command { tenant: self.tenant.clone(), actor: self.actor.clone(), id, body }).await
+    }
+}
+
+/// The entity tag of a version.
+pub(crate) fn entity_tag(version: Version) -> HeaderValue {
+    HeaderValue::try_from(format!("\"{version}\"")).expect("digits are visible ASCII")
+}
+
+/// Says where an upload goes on.
+pub(crate) fn other_offset(present: u64, detail: String) -> ApiError {
+    ApiError::new(Kind::OtherOffset, detail).header(UPLOAD_OFFSET, HeaderValue::from(present))
+}
+
+pub(crate) fn not_found(what: &str) -> ApiError {
+    ApiError::new(Kind::NotFound, format!("there is no such {what}"))
+}
+
+impl From<SubmitError> for ApiError {
+    fn from(error: SubmitError) -> Self {
+        let detail = error.to_string();
+        match error {
+            SubmitError::Refused(refusal) => refusal.into(),
+            SubmitError::Unavailable(LedgerState::None) => {
+                let detail = "the cluster has no ledger yet: `plimsoll ledger init` forms one, once, at any node";
+                Self::new(Kind::LedgerNotFormed, detail).retry_after(OPERATOR_RETRY)
+            }
+            SubmitError::Unavailable(_) => Self::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),
+            SubmitError::UpgradeNeeded => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
+            SubmitError::Unreadable => Self::new(Kind::StorageFailed, detail).retry_after(OPERATOR_RETRY),
+            SubmitError::NoMajority => Self::new(Kind::NoMajority, detail).retry_after(ELECTION_RETRY),
+            SubmitError::OutcomeUnknown => {
+                let detail = format!("{detail}: send the request again, with the Idempotency-Key of this answer");
+                Self::new(Kind::OutcomeUnknown, detail).retry_after(ELECTION_RETRY)
+            }
+        }
+    }
+}
+
+impl From<ledger::Refusal> for ApiError {
+    fn from(refusal: ledger::Refusal) -> Self {
+        let detail = refusal.to_string();
+        match refusal {
+            ledger::Refusal::KeyReused => Self::new(Kind::KeyReused, detail).in_field("idempotency-key"),
+            ledger::Refusal::NotThere | ledger::Refusal::Retired => Self::new(Kind::NotFound, detail),
+            ledger::Refusal::OtherVersion { present } => {
+                Self::new(Kind::OtherVersion, detail).header(header::ETAG, entity_tag(present))
+            }
+            ledger::Refusal::Unconditional { present } => {
+                let detail = format!("{detail}: read it, and send If-Match: \"{present}\" to replace it");
+                Self::new(Kind::VersionRequired, detail).header(header::ETAG, entity_tag(present))
+            }
+            ledger::Refusal::Merged => Self::new(Kind::PullRequestMerged, detail),
+            ledger::Refusal::PullRequestFull => Self::new(Kind::PullRequestFull, detail),
+            ledger::Refusal::BranchAlone => Self::new(Kind::InvalidField, detail).in_field("pr_branch"),
+            ledger::Refusal::Finalized { manifest } => {
+                let tag = HeaderValue::try_from(format!("\"{manifest}\"")).expect("a digest is ASCII");
+                Self::new(Kind::PackageFinalized, detail).header(header::ETAG, tag)
+            }
+            ledger::Refusal::DuplicatePath => Self::new(Kind::DuplicatePath, detail).in_field("relative_path"),
+            ledger::Refusal::PathInOtherCase | ledger::Refusal::PathIsFolder | ledger::Refusal::FolderIsFile => {
+                Self::new(Kind::InvalidField, detail).in_field("relative_path")
+            }
+            ledger::Refusal::PackageFull => Self::new(Kind::PackageFull, detail),
+            ledger::Refusal::BytesDropped => Self::new(Kind::BytesNotHere, format!("{detail}: send them")),
+            ledger::Refusal::NotLater { .. } => Self::new(Kind::InvalidField, detail).in_field("new_expires_at"),
+            ledger::Refusal::Held => Self::new(Kind::PackageHeld, detail),
+            ledger::Refusal::UploadEnded => Self::new(Kind::UploadEnded, detail),
+            ledger::Refusal::OtherOffset { present } => other_offset(present, detail),
+            ledger::Refusal::HeadMoved => Self::new(Kind::SourceUnavailable, detail).retry_after(ELECTION_RETRY),
+            ledger::Refusal::AlreadyBuilding | ledger::Refusal::QueueFull => {
+                Self::new(Kind::CannotForce, detail).in_field("force_full")
+            }
+            ledger::Refusal::LeaseLost => Self::new(Kind::LeaseLost, detail),
+            ledger::Refusal::NoSuchPackage => Self::new(Kind::NotFound, detail),
+            ledger::Refusal::PackageOpen => Self::new(Kind::PackageOpen, detail),
+            // No client asks for that, and the node draws again.
+            ledger::Refusal::IdTaken | ledger::Refusal::NotDue => Self::new(Kind::Internal, detail),
+        }
+    }
+}
+
+impl From<LedgerError> for ApiError {
+    fn from(error: LedgerError) -> Self {
+        tracing::error!(%error, "cannot read the ledger");
+        let detail = "this node cannot read the data of this request; see its log";
+        Self::new(Kind::StorageFailed, detail).retry_after(OPERATOR_RETRY)
+    }
+}

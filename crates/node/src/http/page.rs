@@ -1,0 +1,175 @@
+//! The parameters `limit` and `page` of lists. A page is opaque to clients; inside, it is the name of the last item
+//! before it, in hex digits, after a letter for the kind of list.
+
+use plimsoll_domain::ledger::{Epochs, Sequence};
+use plimsoll_wire::problem::Kind;
+
+use super::error::ApiError;
+use super::extract::Query;
+
+const LIMIT_DEFAULT: usize = 100;
+
+/// The largest page: a thousand lines of a listing are some hundred kilobytes.
+const LIMIT_MAX: usize = 1_000;
+
+/// Which list a page is of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum List {
+    Commits,
+    Deployments,
+    Directives,
+    DirectiveTree,
+    Environments,
+    Expiring,
+    Files,
+    History,
+    Packages,
+    Projections,
+    Queues,
+    Requests,
+    Revisions,
+}
+
+impl List {
+    const fn letter(self) -> char {
+        match self {
+            Self::Commits => 'c',
+            Self::Deployments => 'y',
+            Self::Directives => 'd',
+            Self::DirectiveTree => 't',
+            Self::Environments => 'e',
+            Self::Expiring => 'x',
+            Self::Files => 'f',
+            Self::Packages => 'k',
+            Self::History => 'h',
+            Self::Projections => 'p',
+            Self::Queues => 'q',
+            Self::Requests => 'v',
+            Self::Revisions => 'r',
+        }
+    }
+}
+
+/// How many items a page may hold.
+pub(crate) fn limit(query: &Query<'_>) -> Result<usize, ApiError> {
+    let Some(text) = query.get("limit") else { return Ok(LIMIT_DEFAULT) };
+    let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
+    match digits.and_then(|digits| digits.parse().ok()) {
+        Some(limit @ 1..=LIMIT_MAX) => Ok(limit),
+        _ => Err(ApiError::bad_request("limit", format_args!("must be 1 to {LIMIT_MAX}"))),
+    }
+}
+
+/// The item before the page that is asked for, as `parse` reads its name.
+pub(crate) fn page<Key>(
+    query: &Query<'_>,
+    list: List,
+    parse: impl FnOnce(&str) -> Option<Key>,
+) -> Result<Option<Key>, ApiError> {
+    let Some(text) = query.get("page") else { return Ok(None) };
+    match decode(list, text).and_then(|name| parse(&name)) {
+        Some(key) => Ok(Some(key)),
+        None => Err(ApiError::bad_request("page", "must be the `next` of the page before, of the same list")),
+    }
+}
+
+/// The page after the item with this name.
+pub(crate) fn encode(list: List, name: &str) -> String {
+    let digit = |value: u8| char::from_digit(value.into(), 16).expect("four bits are a hex digit");
+    let digits = name.bytes().flat_map(|byte| [digit(byte >> 4), digit(byte & 0xf)]);
+    std::iter::once(list.letter()).chain(digits).collect()
+}
+
+/// Like [`page`], in a list that goes by events. After a restore, the number of a lost event is that of another one.
+pub(crate) fn event(query: &Query<'_>, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
+    let number = numbered(query, list, |number| epochs.floor_at(Sequence::new(number)))?;
+    Ok(number.map(Sequence::new))
+}
+
+/// The page after the item of this event.
+pub(crate) fn encode_event(list: List, event: Sequence, epochs: &Epochs) -> String {
+    encode_numbered(list, event.number(), epochs.floor_at(event))
+}
+
+/// Like [`page`], in a list whose numbers a restore gives out again. `floor_of` tells the epoch in which a number is valid.
+pub(crate) fn numbered(query: &Query<'_>, list: List, floor_of: impl Fn(u64) -> u64) -> Result<Option<u64>, ApiError> {
+    let parse = |name: &str| {
+        let (number, floor) = name.split_once(' ').unwrap_or((name, "0"));
+        Some((number.parse().ok()?, floor.parse::<u64>().ok()?))
+    };
+    match page(query, list, parse)? {
+        Some((number, floor)) if floor != floor_of(number) => {
+            Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
+        }
+        page => Ok(page.map(|(number, _)| number)),
+    }
+}
+
+/// The page after the item with this number, in the epoch with this floor.
+pub(crate) fn encode_numbered(list: List, number: u64, floor: u64) -> String {
+    match floor {
+        0 => encode(list, &number.to_string()),
+        floor => encode(list, &format!("{number} {floor}")),
+    }
+}
+
+fn decode(list: List, page: &str) -> Option<String> {
+    let digits = page.strip_prefix(list.letter())?.as_bytes();
+    if !digits.len().is_multiple_of(2) {
+        return None;
+    }
+    let value = |digit: u8| char::from(digit).to_digit(16).filter(|_| !digit.is_ascii_uppercase());
+    let bytes: Option<Vec<u8>> =
+        digits.chunks_exact(2).map(|pair| u8::try_from(value(pair[0])? << 4 | value(pair[1])?).ok()).collect();
+    String::from_utf8(bytes?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_of_one_list() {
+        for name in ["", "a", "grüße/x"] {
+            let page = encode(List::Projections, name);
+            assert!(page.bytes().all(|byte| byte.is_ascii_alphanumeric()), "{page}");
+            assert_eq!(decode(List::Projections, &page).as_deref(), Some(name));
+            assert_eq!(decode(List::History, &page), None);
+        }
+        for page in ["", "x", "p6", "p6G", "p6A", "pff"] {
+            assert_eq!(decode(List::Projections, page), None, "{page}");
+        }
+    }
+
+    #[test]
+    fn the_page_of_an_event_that_a_restore_has_lost_is_gone() {
+        use plimsoll_domain::{id::LedgerId, ledger::Epoch};
+        let restored = Epochs(vec![Epoch { ledger: LedgerId::new(1), first: Sequence::new(5), floor: 1_000 }]);
+        let read = |number, given_in: &Epochs| {
+            let uri =
+                format!("/?page={}", encode_event(List::Packages, Sequence::new(number), given_in)).parse().unwrap();
+            event(&Query::parse(&uri, &["page"]).unwrap(), List::Packages, &restored).map_err(|error| error.kind())
+        };
+        assert_eq!(read(4, &Epochs::default()), Ok(Some(Sequence::new(4))));
+        assert_eq!(read(6, &Epochs::default()), Err(Kind::PositionGone));
+        assert_eq!(read(6, &restored), Ok(Some(Sequence::new(6))));
+    }
+
+    #[test]
+    fn a_limit_is_bounded() {
+        for (uri, expected) in [
+            ("/", Some(100)),
+            ("/?limit=1", Some(1)),
+            ("/?limit=1000", Some(1000)),
+            ("/?limit=0", None),
+            ("/?limit=1001", None),
+            ("/?limit=-1", None),
+            ("/?limit=%2B1", None),
+            ("/?limit=", None),
+        ] {
+            let uri = uri.parse().unwrap();
+            let query = Query::parse(&uri, &["limit"]).unwrap();
+            assert_eq!(limit(&query).ok(), expected, "{uri}");
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The problems each route may answer with, as its description lists them.
+
+use std::collections::BTreeMap;
+
+use plimsoll_wire::problem::{self, Kind, Problem};
+use utoipa::IntoResponses;
+use utoipa::openapi::content::ContentBuilder;
+use utoipa::openapi::example::ExampleBuilder;
+use utoipa::openapi::header::HeaderBuilder;
+use utoipa::openapi::response::{Response, ResponseBuilder};
+use utoipa::openapi::{ObjectBuilder, Ref, RefOr, Type};
+
+use super::error::has_retry_after;
+
+/// Those of every route that looks at projections.
+const COMMON: &[Kind] = &[
+    Kind::BadRequest,
+    Kind::Unauthenticated,
+    Kind::Forbidden,
+    Kind::UriTooLong,
+    Kind::RateLimited,
+    Kind::Internal,
+    Kind::NotReady,
+    Kind::Overloaded,
+    Kind::StorageFailed,
+];
+
+macro_rules! problems {
+    ($($(#[$doc:meta])* $name:ident: $($kind:ident),+;)*) => { $(
+        $(#[$doc])*
+        pub(crate) struct $name;
+
+        impl IntoResponses for $name {
+            fn responses() -> BTreeMap<String, RefOr<Response>> {
+                responses(COMMON.iter().copied().chain([$(Kind::$kind),+]))
+            }
+        }
+    )* };
+}
+
+problems! {
+    OfTransition: NotJson, SlowBody, MethodNotAllowed, UnknownPendingRef, TransitionConflict, ResolvedRefConflict,
+        ProjectionMoved, TooLarge, UnsupportedMediaType, InvalidField, MigrationPending, ClockFenced, UnverifiableRef, UnderReplicated,
+        DiskFull, QuotaExceeded;
+    OfBatch: SlowBody, MethodNotAllowed, UnsupportedMediaType, MigrationPending, ClockFenced;
+    OfCursor: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField, NotYetReplicated;
+    OfArtifact: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField;
+    OfCluster: NoSuchRoute, MethodNotAllowed;
+    OfLeaving: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, UnderReplicated;
+    OfForgetting: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, InvalidField;
+    OfClientProgram: MethodNotAllowed, NotFound;
+    OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority;
+    OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull;
+    OfListing: MethodNotAllowed;
+    OfChanges: MethodNotAllowed, PositionGone;
+    OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField;
+    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority;
+    OfLedgerWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherVersion, KeyReused,
+        VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+    OfPackageWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, BytesNotHere,
+        PackageFinalized, PackageOpen, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull,
+        QuotaExceeded;
+    OfUploadRead: MethodNotAllowed, NotFound, LedgerNotFormed, UploadUnreachable;
+    OfUpload: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
+        UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded;
+    OfCompletion: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
+        UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull;
+    OfRetentionWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, KeyReused, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown;
+    OfPackageDeletion: MethodNotAllowed, NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+    OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority;
+    OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority;
+    OfDelivery: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NoSuchRoute, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, BranchNotFound, SourceUnavailable;
+    OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, KeyReused;
+    OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable;
+    OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
+    OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+    OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
+    OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
+    OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;
+    OfRetirement: NoSuchRoute, NotProjected, MethodNotAllowed, ProjectionMoved, InvalidField, MigrationPending, ClockFenced,
+        DiskFull;
+}
+
+fn responses(kinds: impl Iterator<Item = Kind>) -> BTreeMap<String, RefOr<Response>> {
+    let mut by_status: BTreeMap<u16, Vec<Kind>> = BTreeMap::new();
+    for kind in kinds {
+        by_status.entry(kind.status()).or_default().push(kind);
+    }
+    by_status.into_iter().map(|(status, kinds)| (status.to_string(), RefOr::T(response(status, &kinds)))).collect()
+}
+
+fn response(status: u16, kinds: &[Kind]) -> Response {
+    let lines: Vec<String> = kinds.iter().map(|kind| format!("`{}`: {}.", kind.name(), kind.title())).collect();
+    let mut content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem")));
+    for kind in kinds {
+        let value = serde_json::to_value(Problem::new(*kind, "The cause of this error, and a way to solve it.")).ok();
+        content = content
+            .examples_from_iter([(kind.name(), ExampleBuilder::new().summary(kind.title()).value(value).build())]);
+    }
+    let mut response =
+        ResponseBuilder::new().description(lines.join("\n")).content(problem::MEDIA_TYPE, content.build());
+    if has_retry_after(status) {
+        let seconds = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(1)).build();
+        let header = HeaderBuilder::new()
+            .schema(Some(seconds))
+            .description(Some("The time to wait before a retry, in seconds."))
+            .build();
+        response = response.header("Retry-After", header);
+    }
+    response.build()
+}

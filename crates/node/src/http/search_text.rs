@@ -1,0 +1,25 @@
+//! The parameter `search` of lists.
+
+use super::extract::Query;
+
+/// Matches the names that contain a text, in any letter case. Without the parameter it matches all.
+pub(crate) struct SearchText(String);
+
+impl SearchText {
+    pub(crate) fn of(query: &Query<'_>) -> Self {
+        Self(lowercase(query.get("search").unwrap_or_default()))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn matches(&self, name: &str) -> bool {
+        self.is_empty() || lowercase(name).contains(&self.0)
+    }
+}
+
+/// Greek has two small sigmas, depending on the position in a word, and a search may end anywhere.
+fn lowercase(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_lowercase() } else { text.to_lowercase().replace('ς', "σ") }
+}

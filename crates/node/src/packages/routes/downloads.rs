@@ -1,0 +1,263 @@
+//! The bytes of files, of manifests, and of whole packages.
+
+mod archive;
+mod ranges;
+
+use std::io;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use futures_util::{Stream, stream};
+use http::request::Parts;
+use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use plimsoll_cluster::blobs::reader::BlobReader;
+use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::ledger::packages::{Blob, Finalized, Package, Sha256};
+use plimsoll_wire::http::v1;
+use plimsoll_wire::manifest::{Form, pieces};
+use plimsoll_wire::problem::Kind;
+
+use self::ranges::{Part, part_of};
+use super::files::read_file;
+use super::incoming_bytes::blobs_of;
+use super::package::read_package;
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, segment_text};
+use crate::http::ledger::{Reading, not_found};
+use crate::http::problems::{OfDownload, OfManifest};
+
+static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
+
+/// Bytes never change under their name.
+const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("private, max-age=31536000, immutable");
+
+/// About how much of a manifest is sent at once.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// Download a file
+///
+/// The data is checked before it is sent. `ETag` is the content address, and `Range` selects a part. Browsers save the file, and do not
+/// open it.
+#[utoipa::path(
+    get,
+    path = "/files/{id}/download",
+    tag = "packages",
+    params(
+        ("id" = String, Path, description = "The id of the file.", example = "7c1e9a530d2f6f6f-18"),
+        ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
+        ("If-None-Match" = Option<String>, Header, description = "The entity tag that the client already has."),
+    ),
+    responses(
+        (status = 200, description = "The bytes.", body = String, content_type = "application/octet-stream"),
+        (status = 206, description = "The requested range.", body = String, content_type = "application/octet-stream"),
+        (status = 304, description = "The client already has the current data."),
+        OfDownload,
+    ),
+)]
+pub(super) async fn download_file(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    Query::none(&head.uri)?;
+    let file = read_file(&reading, &head.uri)?;
+    let name = file.path.as_str().rsplit('/').next().unwrap_or_default();
+    sent(&app, &reading, &head, (&file.blob, name)).await
+}
+
+/// Download a file by its digest
+///
+/// The digest is `blake3:` or `sha256:` and 64 hex digits. A file of the tenant must have it.
+#[utoipa::path(
+    get,
+    path = "/blobs/{content_address}",
+    tag = "packages",
+    params(
+        ("content_address" = String, Path, description = "The digest of the file."),
+        ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
+        ("If-None-Match" = Option<String>, Header, description = "The entity tag that the client already has."),
+    ),
+    responses(
+        (status = 200, description = "The bytes.", body = String, content_type = "application/octet-stream"),
+        (status = 206, description = "The requested range.", body = String, content_type = "application/octet-stream"),
+        (status = 304, description = "The client already has the current data."),
+        OfDownload,
+    ),
+)]
+pub(super) async fn download_blob(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    Query::none(&head.uri)?;
+    let segment = head.uri.path().rsplit('/').next().unwrap_or_default();
+    let address = segment_text(segment).ok_or_else(|| not_found("blob"))?;
+    let ledger = reading.ledger.ledger();
+    let blob = match address.strip_prefix("sha256:") {
+        Some(digits) => {
+            let sha256: Sha256 = digits.parse().map_err(|rule| ApiError::bad_request("content_address", rule))?;
+            ledger.blob_by_sha256(&reading.tenant, &sha256)?
+        }
+        None => {
+            let digest: Digest = address.parse().map_err(|rule| ApiError::bad_request("content_address", rule))?;
+            ledger.blob(&reading.tenant, &digest)?
+        }
+    };
+    let blob = blob.ok_or_else(|| reading.not_found("blob"))?;
+    sent(&app, &reading, &head, (&blob, &blob.digest.to_string().replace(':', "-"))).await
+}
+
+/// The bytes, or the part of them that is asked for.
+async fn sent(
+    app: &App,
+    reading: &Reading<'_>,
+    head: &Parts,
+    (blob, name): (&Blob, &str),
+) -> Result<Response, ApiError> {
+    let tag = format!("\"{}\"", blob.digest);
+    let mut response = Response::new(Body::empty());
+    let headers = response.headers_mut();
+    let mut set = |name: HeaderName, value: String| {
+        headers.insert(name, HeaderValue::try_from(value).expect("digests, numbers and encoded names are ASCII"));
+    };
+    set(header::ETAG, tag.clone());
+    set(header::ACCEPT_RANGES, "bytes".to_owned());
+    set(REPR_DIGEST.clone(), format!("sha-256=:{}:", STANDARD.encode(blob.sha256.bytes())));
+    set(header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(name)));
+    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned());
+    headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
+    if ranges::has(&head.headers, &tag) {
+        *response.status_mut() = StatusCode::NOT_MODIFIED;
+        return Ok(response);
+    }
+    // A part is defined for GET alone.
+    let part = if head.method == Method::GET { part_of(&head.headers, &tag, blob.size) } else { Part::Whole };
+    let (from, to) = match part {
+        Part::Whole => (0, blob.size),
+        Part::Of(from, to) => {
+            let range = HeaderValue::try_from(format!("bytes {from}-{}/{}", to - 1, blob.size)).expect("it is ASCII");
+            response.headers_mut().insert(header::CONTENT_RANGE, range);
+            *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+            (from, to)
+        }
+        Part::Outside => {
+            let range = HeaderValue::try_from(format!("bytes */{}", blob.size)).expect("it is ASCII");
+            let detail = format!("there are {} bytes", blob.size);
+            return Err(ApiError::new(Kind::RangeOutside, detail).header(header::CONTENT_RANGE, range));
+        }
+    };
+    response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(to - from));
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    if head.method != Method::HEAD {
+        let reader = blobs_of(app)?.read(&reading.tenant, blob, from, to).await?;
+        *response.body_mut() = Body::from_stream(read(reader));
+    }
+    Ok(response)
+}
+
+fn read(reader: BlobReader) -> impl Stream<Item = io::Result<Bytes>> {
+    stream::try_unfold(reader, |mut reader| async move {
+        let piece = reader.next().await.map_err(io::Error::other)?;
+        Ok(piece.map(|piece| (piece, reader)))
+    })
+}
+
+/// A name as RFC 8187 writes it in a header.
+fn encoded(name: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    name.bytes()
+        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
+}
+
+/// A package that is closed.
+fn closed<'a>(reading: &Reading<'_>, package: &'a Package) -> Result<&'a Finalized, ApiError> {
+    package.finalized.as_ref().ok_or_else(|| {
+        reading.aged(ApiError::new(Kind::PackageOpen, "the package has no manifest before it is finalised"))
+    })
+}
+
+/// Read the manifest of a package
+///
+/// The list of files and the metadata, as canonical CBOR (RFC 8949, section 4.2.1). The BLAKE3 hash of these bytes is the `manifest_digest`
+/// of the package.
+#[utoipa::path(
+    get,
+    path = "/packages/{id}/manifest",
+    tag = "packages",
+    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    responses((status = 200, description = "The manifest.", body = String, content_type = "application/cbor"), OfManifest),
+)]
+pub(super) async fn get_manifest(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    manifest(&app, request, (Form::Cbor, "application/cbor")).await
+}
+
+/// Read the manifest of a package as JSON
+///
+/// The same manifest as canonical JSON (RFC 8785).
+#[utoipa::path(
+    get,
+    path = "/packages/{id}/manifest.json",
+    tag = "packages",
+    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    responses((status = 200, description = "The manifest.", body = v1::PackageManifest), OfManifest),
+)]
+pub(super) async fn get_manifest_json(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    manifest(&app, request, (Form::Json, "application/json")).await
+}
+
+async fn manifest(app: &App, request: Request, (form, media_type): (Form, &'static str)) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(app, &head.headers).await?;
+    Query::none(&head.uri)?;
+    let package = read_package(&reading, &head.uri)?;
+    let closed = closed(&reading, &package)?;
+    let tag = format!("\"{}\"", closed.manifest_digest);
+    let etag = [(header::ETAG, HeaderValue::try_from(&*tag).expect("a digest is ASCII"))];
+    if ranges::has(&head.headers, &tag) {
+        return Ok((StatusCode::NOT_MODIFIED, etag).into_response());
+    }
+    let files = reading.ledger.ledger().all_files(&reading.tenant, package.id);
+    let mut pieces = pieces(form, &package, &closed.provenance, files);
+    let body = stream::iter(std::iter::from_fn(move || {
+        let mut whole = Vec::with_capacity(PIECE_BYTES);
+        while whole.len() < PIECE_BYTES {
+            match pieces.next() {
+                None => break,
+                Some(Ok(piece)) => whole.extend(piece),
+                Some(Err(error)) => return Some(Err(io::Error::other(error))),
+            }
+        }
+        (!whole.is_empty()).then(|| Ok(Bytes::from(whole)))
+    }));
+    let headers =
+        [(header::CONTENT_TYPE, HeaderValue::from_static(media_type)), (header::CACHE_CONTROL, CACHE_CONTROL)];
+    Ok((etag, headers, Body::from_stream(body)).into_response())
+}
+
+/// Download all files of a package
+///
+/// The files are in one tar archive, sorted by path.
+#[utoipa::path(
+    get,
+    path = "/packages/{id}/archive.tar",
+    tag = "packages",
+    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    responses((status = 200, description = "The archive.", body = String, content_type = "application/x-tar"), OfManifest),
+)]
+pub(super) async fn get_archive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let reading = Reading::begin(&app, &head.headers).await?;
+    Query::none(&head.uri)?;
+    let package = read_package(&reading, &head.uri)?;
+    closed(&reading, &package)?;
+    let files = reading.ledger.ledger().all_files(&reading.tenant, package.id);
+    let archive = archive::stream(blobs_of(&app)?.clone(), reading.tenant, files);
+    let disposition = format!("attachment; filename*=UTF-8''{}.tar", encoded(package.name.as_str()));
+    let headers = [
+        (header::CONTENT_TYPE, HeaderValue::from_static("application/x-tar")),
+        (header::CONTENT_DISPOSITION, HeaderValue::try_from(disposition).expect("it is encoded")),
+    ];
+    Ok((headers, Body::from_stream(archive)).into_response())
+}

@@ -1,0 +1,109 @@
+//! Steps that all uploads share: check the quota, store the bytes, and commit them to the ledger.
+
+use std::io;
+use std::time::Duration;
+
+use plimsoll_cluster::blobs::{BlobError, BlobStore, Receiving};
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::ledger::packages::{Blob, Command};
+use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
+use plimsoll_wire::problem::Kind;
+use tokio::time::sleep;
+
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::ledger::{Writing, ledger_of};
+use crate::packages::file_quota::Reservation;
+
+/// How long a client may send nothing of its bytes.
+pub(super) const PIECE_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// The attempts, and the pause between them, to commit bytes while others are garbage collected.
+const KEEPING_TRIES: usize = 10;
+const KEEPING_PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) fn slow_body() -> ApiError {
+    let detail = format!("nothing of the body has arrived for {} seconds", PIECE_TIME_MAX.as_secs());
+    ApiError::new(Kind::SlowBody, detail)
+}
+
+/// Submits a command that refers to bytes stored as of `kept_since`. If bytes were dropped after that event, checks that these still exist,
+/// and retries.
+pub(super) async fn commit_blob(
+    app: &App,
+    writing: &Writing<'_>,
+    (id, blob, mut kept_since): (CommandId, &Blob, Sequence),
+    command: impl Fn(Sequence) -> Command,
+) -> Result<Sequence, ApiError> {
+    for _ in 0..KEEPING_TRIES {
+        match writing.submit_as(id.clone(), command(kept_since)).await {
+            Err(SubmitError::Refused(Refusal::BytesDropped)) => {}
+            outcome => return Ok(outcome?),
+        }
+        // A node that keeps them has not heard of it yet.
+        sleep(KEEPING_PAUSE).await;
+        kept_since = blobs_of(app)?.replicate(&writing.tenant, blob).await?;
+    }
+    Err(Refusal::BytesDropped.into())
+}
+
+/// Refuses bytes for which the tenant has no room.
+pub(super) fn check_quota(app: &App, reserved: &Reservation) -> Result<(), ApiError> {
+    let bytes_max = app.packages.tenant_bytes_max;
+    if bytes_max == 0 || reserved.fits(ledger_of(app)?.ledger(), bytes_max)? {
+        return Ok(());
+    }
+    let detail = format!("the tenant may store {bytes_max} bytes of files, and this one exceeds the quota");
+    Err(ApiError::new(Kind::QuotaExceeded, detail))
+}
+
+/// Stores bytes that have come whole, which have to have a digest if one is given.
+pub(super) async fn store(
+    reserved: Reservation,
+    receiving: Receiving,
+    digest: Option<&Digest>,
+) -> io::Result<(Blob, Reservation)> {
+    reserved.mark_stored();
+    let stored = match digest {
+        Some(digest) => receiving.finish_as(digest).await,
+        None => receiving.finish().await,
+    };
+    match stored {
+        Ok(blob) => {
+            reserved.set_digest(blob.digest);
+            Ok((blob, reserved))
+        }
+        Err(error) => {
+            reserved.end();
+            Err(error)
+        }
+    }
+}
+
+/// Where this node keeps the bytes of files.
+pub(crate) fn blobs_of(app: &App) -> Result<&BlobStore, ApiError> {
+    app.blobs.as_ref().ok_or_else(|| ApiError::new(Kind::NotReady, "this node cannot store files: see its log"))
+}
+
+impl From<BlobError> for ApiError {
+    fn from(error: BlobError) -> Self {
+        let detail = error.to_string();
+        match error {
+            BlobError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
+                Self::new(Kind::DiskFull, error.to_string())
+            }
+            BlobError::Disk(error) => {
+                tracing::error!(%error, "cannot read or write a file of a package");
+                Self::new(Kind::StorageFailed, detail).retry_after(PIECE_TIME_MAX)
+            }
+            BlobError::Gone => Self::new(Kind::BytesNotHere, detail),
+            BlobError::NoCopy => Self::new(Kind::NoMajority, detail).retry_after(Duration::from_secs(1)),
+            BlobError::Bucket(error) => {
+                tracing::error!(%error, "cannot read or write a file in the bucket");
+                // The storage's error may have details that only the operator should see.
+                Self::new(Kind::StorageFailed, "the bucket cannot be used now").retry_after(Duration::from_secs(5))
+            }
+            BlobError::Unreachable => Self::new(Kind::StorageFailed, detail).retry_after(Duration::from_secs(5)),
+        }
+    }
+}

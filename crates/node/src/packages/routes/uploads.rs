@@ -1,0 +1,368 @@
+//! `/uploads`: resumable uploads, whose parts can go to any node.
+
+pub(super) mod completing;
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt as _;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
+use plimsoll_cluster::blobs::BlobError;
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Refusal;
+use plimsoll_domain::ledger::packages::{self, Blob, Command, Upload, UploadCommand, UploadId};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
+use tokio::time::timeout;
+
+use super::incoming_bytes::{PIECE_TIME_MAX, blobs_of, check_quota, commit_blob, slow_body, store};
+use super::package::event_of;
+use crate::app::App;
+use crate::http::access::Scope;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{Query, announced_bytes, read_optional, segment_in_path, segment_text};
+use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
+use crate::http::problems::{OfUpload, OfUploadRead};
+use crate::http::response::json;
+use crate::packages::file_quota::Reservation;
+use crate::packages::upload_leases::UploadLease;
+
+const UPLOAD_LENGTH: HeaderName = HeaderName::from_static("upload-length");
+
+/// How long an upload waits for more.
+const WAITING_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// The approximate size of a part that is stored and committed at once. If a connection hangs, this much may have to be sent again.
+const PART_BYTES: u64 = 16 << 20;
+
+/// The most bytes an upload may have: events hold no greater number.
+const BYTES_MAX: u64 = (1 << 53) - 1;
+
+fn shown_upload(upload: &Upload) -> v1::Upload {
+    v1::Upload {
+        id: upload.id.to_string(),
+        upload_url: format!("/uploads/{}", upload.id),
+        offset: upload.offset,
+        length: upload.length,
+        expires_at: upload.expires_at.to_text(),
+    }
+}
+
+/// An upload, and how far it has come.
+fn progress_response(status: StatusCode, upload: &Upload) -> Response {
+    let mut response = (status, json(&shown_upload(upload))).into_response();
+    let headers = response.headers_mut();
+    headers.insert(UPLOAD_OFFSET, HeaderValue::from(upload.offset));
+    if let Some(length) = upload.length {
+        headers.insert(UPLOAD_LENGTH, HeaderValue::from(length));
+    }
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
+/// The upload that a path names.
+fn upload_in_path(uri: &Uri) -> Result<UploadId, ApiError> {
+    let segment = segment_in_path(uri, "/uploads/");
+    segment_text(segment).and_then(|text| text.parse().ok()).ok_or_else(|| not_found("upload"))
+}
+
+/// The latest state of an upload: another node may have received its last bytes. Without a quorum this fails, so that no client gets a
+/// stale offset.
+async fn present(app: &App, tenant: &TenantId, id: UploadId) -> Result<Upload, ApiError> {
+    let ledger = ledger_of(app)?;
+    match ledger.catch_up_with_latest().await {
+        Ok(()) => ledger.ledger().upload(tenant, id)?.ok_or_else(|| not_found("upload")),
+        Err(SubmitError::NoMajority | SubmitError::OutcomeUnknown) => Err(unreachable()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether an upload has ended without a file.
+fn is_given_up(upload: &Upload, now: UnixNanos) -> bool {
+    upload.file.is_none() && !upload.is_open(now)
+}
+
+fn unreachable() -> ApiError {
+    let detail = "the progress of the upload cannot be read now: nothing is lost, try again";
+    ApiError::new(Kind::UploadUnreachable, detail).retry_after(ELECTION_RETRY)
+}
+
+/// Start an upload
+///
+/// For a file that is sent in parts, or over an unreliable connection. Each part can go to any node. An upload expires if no data arrives
+/// for a day.
+#[utoipa::path(
+    post,
+    path = "/uploads",
+    tag = "packages",
+    params(
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request: a repeated request, at any node, gets the same upload while that exists."),
+    ),
+    request_body = Option<v1::PostUpload>,
+    responses((status = 201, description = "The upload accepts data.", body = v1::Upload), OfUpload),
+)]
+pub(super) async fn post_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    Query::none(&head.uri)?;
+    let post: v1::PostUpload = writing.receive(&app, |room| read_optional(room, &head.headers, body)).await?;
+    if post.length.is_some_and(|length| length > BYTES_MAX) {
+        return Err(invalid("length", format!("must be at most {BYTES_MAX}")));
+    }
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
+    let begin = || {
+        let id = writing.ledger.draw_upload_id();
+        Command::Upload(UploadCommand::Begin { id, length: post.length, expires_at })
+    };
+    let by = writing.submit_drawn(begin).await?;
+    let packages::Event::Upload(packages::UploadEvent::Begun { id, .. }) = event_of(&writing, by)? else {
+        return Err(not_found("upload"));
+    };
+    let upload = writing.ledger.ledger().upload(&writing.tenant, id)?.ok_or_else(|| not_found("upload"))?;
+    if is_given_up(&upload, writing.ledger.now()) {
+        // By a request that came after the first one with this key.
+        return Err(Refusal::UploadEnded.into());
+    }
+    let mut response = progress_response(StatusCode::CREATED, &upload);
+    let location = HeaderValue::try_from(shown_upload(&upload).upload_url).expect("digits are visible ASCII");
+    response.headers_mut().insert(header::LOCATION, location);
+    Ok(response)
+}
+
+/// Read the progress of an upload
+///
+/// `HEAD` returns the same in `Upload-Offset` and `Upload-Length`. Use it before you continue an upload: it ends a request that is still
+/// sending data to this node.
+#[utoipa::path(
+    get,
+    path = "/uploads/{id}",
+    tag = "packages",
+    params(("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58")),
+    responses(
+        (status = 200, description = "The upload.", body = v1::Upload, headers(
+            ("Upload-Offset" = u64, description = "The number of bytes that are stored."),
+        )),
+        OfUploadRead,
+    ),
+)]
+pub(super) async fn get_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
+    let id = upload_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    // Only a client that may write can be about to resume.
+    if head.method == Method::HEAD && app.access.authorize(&head.headers, Scope::Write).is_ok() {
+        app.requests.upload_leases.end(&tenant, id).await;
+    }
+    let upload = present(&app, &tenant, id).await?;
+    // One that was given up is gone, though what is left of it has yet to be removed.
+    if is_given_up(&upload, ledger_of(&app)?.now()) {
+        return Err(not_found("upload"));
+    }
+    Ok(progress_response(StatusCode::OK, &upload))
+}
+
+/// Where the bytes of a request lie in their upload: `bytes a-b/total`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct ContentRange {
+    from: u64,
+    to: u64,
+    total: Option<u64>,
+}
+
+impl ContentRange {
+    fn of(headers: &HeaderMap) -> Result<Self, ApiError> {
+        let text = headers.get(header::CONTENT_RANGE).and_then(|value| value.to_str().ok());
+        let rule = &"must be `bytes <first>-<last>/<total>`, with `*` for a total that is not known";
+        let range = text.and_then(Self::parse).ok_or_else(|| invalid("content-range", rule))?;
+        match announced_bytes(headers) {
+            Some(bytes) if bytes != range.to - range.from => Err(invalid(
+                "content-range",
+                format!("names {} bytes, and the body has {bytes}", range.to - range.from),
+            )),
+            _ => Ok(range),
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let number = |text: &str| {
+            let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+            is_plain.then(|| text.parse::<u64>().ok()).flatten().filter(|number| *number <= BYTES_MAX)
+        };
+        let (unit, rest) = text.trim().split_once(' ')?;
+        let (range, total) = rest.trim().split_once('/')?;
+        let (first, last) = range.split_once('-')?;
+        let total = if total == "*" { None } else { Some(number(total)?) };
+        let (from, to) = (number(first)?, number(last)? + 1);
+        let is_range = unit.eq_ignore_ascii_case("bytes") && from < to && total.is_none_or(|total| to <= total);
+        is_range.then_some(Self { from, to, total })
+    }
+}
+
+/// Send the next part of an upload
+///
+/// The part must begin at the current offset; otherwise the response has that offset. If the connection is lost, all data that has arrived
+/// is kept.
+#[utoipa::path(
+    patch,
+    path = "/uploads/{id}",
+    tag = "packages",
+    params(
+        ("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58"),
+        ("Content-Range" = String, Header, description = "The range of these bytes, with `*` for an unknown total.",
+            example = "bytes 0-1048575/*"),
+    ),
+    request_body(content = String, content_type = "application/octet-stream", description = "The bytes."),
+    responses(
+        (status = 200, description = "The bytes are stored.", body = v1::Upload, headers(
+            ("Upload-Offset" = u64, description = "The number of bytes that are stored."),
+        )),
+        OfUpload,
+    ),
+)]
+pub(super) async fn patch_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let writing = Writing::begin(&app, &head.headers)?;
+    let id = upload_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let range = ContentRange::of(&head.headers)?;
+    app.requests.upload_leases.end(&writing.tenant, id).await;
+    let mut lease = app.requests.upload_leases.acquire(&writing.tenant, id);
+    let upload = present(&app, &writing.tenant, id).await?;
+    if !upload.is_open(writing.ledger.now()) {
+        return Err(Refusal::UploadEnded.into());
+    }
+    if upload.offset != range.from {
+        return Err(Refusal::OtherOffset { present: upload.offset }.into());
+    }
+    if let Some(length) = upload.length
+        && (range.to > length || range.total.is_some_and(|total| total != length))
+    {
+        return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
+    }
+    let _permit = app.requests.limits.uploads.acquire_for(&writing.tenant)?;
+    blobs_of(&app)?.check_room(range.to - range.from)?;
+    let reserved = app.requests.file_quota.begin(&writing.tenant, None);
+    reserved.add(range.to - range.from);
+    check_quota(&app, &reserved)?;
+    let mut incoming = Incoming { app: &app, writing: &writing, upload: id, range, reserved };
+    incoming.receive_parts(&mut lease, body).await?;
+    let kept = writing.ledger.ledger().upload(&writing.tenant, id)?.ok_or_else(|| not_found("upload"))?;
+    Ok(progress_response(StatusCode::OK, &kept))
+}
+
+/// The body of a request. `range.from` advances as parts are committed.
+struct Incoming<'a> {
+    app: &'a App,
+    writing: &'a Writing<'a>,
+    upload: UploadId,
+    range: ContentRange,
+    reserved: Reservation,
+}
+
+impl Incoming<'_> {
+    /// Takes all of them, part by part.
+    async fn receive_parts(&mut self, lease: &mut UploadLease, body: Body) -> Result<(), ApiError> {
+        let mut pieces = body.into_data_stream();
+        let mut end = None;
+        while end.is_none() {
+            let (mut part, mut size) = (blobs_of(self.app)?.receive(&self.writing.tenant), 0);
+            while end.is_none() && size < PART_BYTES {
+                let piece = tokio::select! {
+                    biased;
+                    () = lease.lost() => {
+                        let detail = "another request continues the upload";
+                        return Err(other_offset(self.range.from, detail.to_owned()));
+                    }
+                    piece = timeout(PIECE_TIME_MAX, pieces.next()) => piece.map_err(|_| slow_body())?,
+                };
+                match piece {
+                    Some(Ok(piece)) => {
+                        size += piece.len() as u64;
+                        if self.range.from + size > self.range.to {
+                            return Err(invalid("content-range", "names fewer bytes than the body has"));
+                        }
+                        part.write(piece).await.map_err(BlobError::from)?;
+                    }
+                    // The bytes so far are valid, even if the body ends early.
+                    Some(Err(_)) | None => end = Some(()),
+                }
+            }
+            if size > 0 {
+                let (blob, reserved) = store(self.reserved.split(size), part, None).await.map_err(BlobError::from)?;
+                self.keep(blob).await?;
+                reserved.end();
+            }
+        }
+        if self.range.from < self.range.to {
+            return Err(other_offset(self.range.from, format!("the body ended at byte {}", self.range.from)));
+        }
+        Ok(())
+    }
+
+    /// Replicates a part to a second node, and then commits it.
+    async fn keep(&mut self, blob: Blob) -> Result<(), ApiError> {
+        let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger);
+        let kept_since = match blobs_of(self.app)?.replicate(&self.writing.tenant, &blob).await {
+            // Equal bytes of something else were dropped at this moment.
+            Err(BlobError::Gone) => return Err(Refusal::OtherOffset { present: offset }.into()),
+            kept => kept?,
+        };
+        let expires_at = ledger.kept_from().after(WAITING_MAX);
+        let add = |kept_since| Command::Upload(UploadCommand::AddPart { upload, offset, blob, expires_at, kept_since });
+        commit_blob(self.app, self.writing, (ledger.draw_command_id(), &blob, kept_since), add).await?;
+        self.range.from += blob.size;
+        Ok(())
+    }
+}
+
+/// Cancel an upload
+///
+/// The data that has arrived is deleted.
+#[utoipa::path(
+    delete,
+    path = "/uploads/{id}",
+    tag = "packages",
+    params(("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58")),
+    responses((status = 204, description = "The upload has ended."), OfUpload),
+)]
+pub(super) async fn delete_upload(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
+    let (head, _) = request.into_parts();
+    let writing = Writing::begin(&app, &head.headers)?;
+    let id = upload_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    app.requests.upload_leases.end(&writing.tenant, id).await;
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
+    writing.submit(Command::Upload(UploadCommand::End { upload: id, file: None, expires_at })).await?;
+    if let Some(joined) = app.requests.upload_joins.forget(&writing.tenant, id) {
+        // No file names them. They count until they are removed.
+        let reserved = app.requests.file_quota.begin(&writing.tenant, Some(joined.digest));
+        reserved.add(joined.size);
+        reserved.mark_stored();
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_is_read_as_rfc_9110_writes_it() {
+        let range = |from, to, total| Some(ContentRange { from, to, total });
+        assert_eq!(ContentRange::parse("bytes 0-4/10"), range(0, 5, Some(10)));
+        assert_eq!(ContentRange::parse("Bytes 5-9/10"), range(5, 10, Some(10)));
+        assert_eq!(ContentRange::parse("bytes 5-5/*"), range(5, 6, None));
+        for wrong in
+            ["", "bytes", "bytes 0-4", "bytes=0-4/10", "bytes 4-3/10", "bytes 0-10/10", "bytes */10", "bytes -4/10"]
+        {
+            assert_eq!(ContentRange::parse(wrong), None, "{wrong:?}");
+        }
+        assert_eq!(ContentRange::parse("bytes 0-18446744073709551615/*"), None);
+    }
+}

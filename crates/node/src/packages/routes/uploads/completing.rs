@@ -1,0 +1,188 @@
+//! `/uploads/{id}/complete`: an upload becomes a file, once its parts are joined.
+
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use plimsoll_cluster::blobs::BlobError;
+use plimsoll_domain::ledger::packages::{
+    self, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
+};
+use plimsoll_domain::ledger::{CommandId, Digest, IdempotencyKey, Refusal, Sequence};
+use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
+use tokio::time::timeout;
+
+use super::{WAITING_MAX, other_offset, present, unreachable, upload_in_path};
+use crate::app::{App, stopped};
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::Query;
+use crate::http::ledger::{Writing, ledger_of, not_found};
+use crate::http::problems::OfCompletion;
+use crate::http::response::json;
+use crate::packages::routes::files::{check_path, media_type, relative_path, shown};
+use crate::packages::routes::incoming_bytes::{blobs_of, commit_blob};
+use crate::packages::routes::package::{event_of, known_package};
+use crate::packages::upload_joins::{self, Joined};
+
+/// How long a request waits while parts are joined: proxies give an answer up after 60 seconds.
+const JOINING_TIME_MAX: Duration = Duration::from_secs(40);
+
+/// When to ask again after that.
+const JOINING_RETRY: Duration = Duration::from_secs(1);
+
+/// Turn an upload into a file
+///
+/// All bytes must have arrived. A repeated request gets the same response for a day.
+#[utoipa::path(
+    post,
+    path = "/uploads/{id}/complete",
+    tag = "packages",
+    params(
+        ("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58"),
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request. The default is the id of the upload."),
+    ),
+    request_body = v1::CompleteUpload,
+    responses((status = 201, description = "The file.", body = v1::PackageFile), OfCompletion),
+)]
+pub(crate) async fn complete_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    let id = upload_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    let asked = Asked::parse(writing.receive_json(&app, &head, body).await?)?;
+    app.requests.upload_leases.end(&writing.tenant, id).await;
+    let upload = present(&app, &writing.tenant, id).await?;
+    let ledger = writing.ledger.ledger();
+    if let Some(file) = upload.file {
+        let file = ledger.file(&writing.tenant, file)?.filter(|file| asked.is_for(file)).ok_or(Refusal::UploadEnded)?;
+        return Ok((StatusCode::CREATED, json(&shown(&file))).into_response());
+    }
+    if !upload.is_open(writing.ledger.now()) {
+        return Err(Refusal::UploadEnded.into());
+    }
+    if let Some(length) = upload.length.filter(|length| *length != upload.offset) {
+        return Err(other_offset(upload.offset, format!("{} of {length} bytes have arrived", upload.offset)));
+    }
+    // Where the node dies before the upload has ended, the same request finds the file by that.
+    let command = match &writing.id {
+        CommandId::Given(_) => writing.id.clone(),
+        CommandId::Drawn(_) => {
+            CommandId::Given(IdempotencyKey::parse(format!("upload-{id}")).expect("digits are short, and ASCII"))
+        }
+    };
+    known_package(&writing, asked.package).await?;
+    check_path(&writing, &command, (asked.package, &asked.path)).await?;
+    // With more bytes it would be another file.
+    let name = (writing.tenant.clone(), id, upload.offset);
+    let joining = timeout(JOINING_TIME_MAX, joined(&app, name)).await;
+    let Joined { blob, kept_since, .. } = joining.unwrap_or_else(|_| {
+        let detail = "the parts of the upload are being joined: send the same request again";
+        Err(ApiError::new(Kind::UploadJoining, detail).retry_after(JOINING_RETRY))
+    })?;
+    if asked.content_address.is_some_and(|address| address != blob.digest) {
+        return Err(invalid("content_address", format!("is not that of the received bytes: {}", blob.digest)));
+    }
+    if asked.digest_sha256.as_ref().is_some_and(|sha256| *sha256 != blob.sha256.to_string()) {
+        return Err(invalid("digest_sha256", format!("is not that of the received bytes: {}", blob.sha256)));
+    }
+    let Asked { path, media_type, is_executable, .. } = asked;
+    let file = NewFile { path, media_type, is_executable, blob };
+    let add = |kept_since| Command::AddFile { package: asked.package, file: file.clone(), kept_since };
+    let named = commit_blob(&app, &writing, (command, &blob, kept_since), add).await;
+    if named.as_ref().is_err_and(|error| error.problem.known_kind() == Some(Kind::BytesNotHere)) {
+        // They are gone, and the parts are there yet.
+        app.requests.upload_joins.forget(&writing.tenant, id);
+    }
+    let by = named?;
+    let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
+    let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
+    let end = UploadCommand::End { upload: id, file: Some(file.id()), expires_at };
+    writing.submit_as(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
+    app.requests.upload_joins.forget(&writing.tenant, id);
+    drop_parts(&writing, id).await?;
+    Ok((StatusCode::CREATED, json(&shown(&file))).into_response())
+}
+
+/// Drops the parts of a completed upload, which the quota would count besides the file. The expiry task drops any that remain.
+async fn drop_parts(writing: &Writing<'_>, upload: UploadId) -> Result<(), ApiError> {
+    let parts = writing.ledger.ledger().parts(&writing.tenant, upload, usize::MAX)?;
+    for parts in parts.chunks(DROPPED_AT_ONCE) {
+        let parts = parts.iter().map(|(offset, _)| *offset).collect();
+        let dropping = Command::Upload(UploadCommand::DropParts { upload, parts });
+        if writing.submit_as(writing.ledger.draw_command_id(), dropping).await.is_err() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Which file an upload is to become.
+struct Asked {
+    package: PackageId,
+    path: packages::RelativePath,
+    media_type: packages::MediaType,
+    is_executable: bool,
+    content_address: Option<Digest>,
+    digest_sha256: Option<String>,
+}
+
+impl Asked {
+    fn parse(told: v1::CompleteUpload) -> Result<Self, ApiError> {
+        let address = told.content_address.map(|address| address.parse::<Digest>()).transpose();
+        Ok(Self {
+            package: told.package_id.parse().map_err(|rule| invalid("package_id", rule))?,
+            path: relative_path(told.relative_path)?,
+            media_type: media_type(&told.media_type)?,
+            is_executable: told.executable,
+            content_address: address.map_err(|rule| invalid("content_address", rule))?,
+            digest_sha256: told.digest_sha256,
+        })
+    }
+
+    fn is_for(&self, file: &File) -> bool {
+        (self.package, &self.path, &self.media_type, self.is_executable)
+            == (file.package, &file.path, &file.media_type, file.is_executable)
+            && self.content_address.is_none_or(|address| address == file.blob.digest)
+    }
+}
+
+/// The joined parts of an upload, on the disks of as many nodes as a file has to be. If they were joined for an earlier request, nodes may have
+/// removed them since, as no file named them.
+async fn joined(app: &App, name: upload_joins::Name) -> Result<Joined, ApiError> {
+    let joins = &app.requests.upload_joins;
+    loop {
+        let joined = joins.join(name.clone(), whole(app.clone(), name.clone())).await?;
+        if !joined.is_stored_apart {
+            return Ok(joined);
+        }
+        match blobs_of(app)?.replicate(&name.0, &joined.blob).await {
+            Ok(kept_since) => return Ok(Joined { kept_since, ..joined }),
+            Err(BlobError::Gone) => drop(joins.forget(&name.0, name.1)),
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// Joins all parts of an upload. A single part is the whole file already.
+async fn whole(app: App, (tenant, id, _): upload_joins::Name) -> Result<Joined, ApiError> {
+    let parts = ledger_of(&app)?.ledger().parts(&tenant, id, usize::MAX)?;
+    if let [(_, only)] = parts[..] {
+        return Ok(Joined { blob: only, kept_since: Sequence::default(), is_stored_apart: false });
+    }
+    let (blobs, _permit) = (blobs_of(&app)?, app.requests.limits.uploads.acquire_for(&tenant)?);
+    let joining = blobs.join(&tenant, parts.into_iter().map(|(_, part)| part));
+    let mut stopping = app.stopping.clone();
+    let joined = tokio::select! {
+        biased;
+        // Joining gigabytes would delay the shutdown.
+        () = stopped(&mut stopping) => return Err(ApiError::stopping()),
+        joined = joining => joined,
+    };
+    let blob =
+        joined.map_err(|error| if matches!(error, BlobError::Unreachable) { unreachable() } else { error.into() })?;
+    let kept_since = blobs.replicate(&tenant, &blob).await?;
+    Ok(Joined { blob, kept_since, is_stored_apart: true })
+}

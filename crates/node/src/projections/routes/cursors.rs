@@ -1,0 +1,54 @@
+//! `POST /projections/cursors`.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
+
+use super::accepted_write::updated_at;
+use crate::app::App;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{Query, from_json, read_whole};
+use crate::http::problems::OfCursors;
+use crate::http::response::cacheable_json;
+
+/// The most artifacts of one request.
+const ARTIFACTS_MAX: usize = 1_000;
+
+/// Read the versions of many artifacts
+///
+/// For up to 1,000 artifacts at once. Artifacts that this node does not have are `null`.
+#[utoipa::path(
+    post,
+    path = "/projections/cursors",
+    tag = "projections",
+    request_body(content = CursorsRequest, content_type = "application/json", description = "At most 1 MiB."),
+    responses((status = 200, description = "The versions.", body = CursorsAnswer), OfCursors),
+)]
+pub(super) async fn post_cursors(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let caller = app.authorize_projections(&head.headers)?;
+    Query::none(&head.uri)?;
+    let text = read_whole(app.requests.body_memory.of(&caller), &head.headers, body).await?;
+    let CursorsRequest { artifact_ids } = from_json(&text)?;
+
+    if artifact_ids.len() > ARTIFACTS_MAX {
+        let rule = format!("must have at most {ARTIFACTS_MAX} items, and has {}", artifact_ids.len());
+        return Err(invalid("artifact_ids", rule));
+    }
+    let parse = |(index, text): (usize, String)| {
+        ArtifactId::parse(text).map_err(|rule| invalid(&format!("artifact_ids[{index}]"), rule))
+    };
+    let artifacts: Vec<ArtifactId> = artifact_ids.into_iter().enumerate().map(parse).collect::<Result<_, _>>()?;
+    let mut cursors = BTreeMap::new();
+    for artifact in artifacts {
+        let cursor = app.projections.cursor(&caller.tenant, &artifact).await?.map(|cursor| TokenAndTime {
+            committed_version: cursor.text.to_string(),
+            updated_at: updated_at(&cursor.text).to_owned(),
+        });
+        cursors.insert(artifact.into(), cursor);
+    }
+    Ok(cacheable_json(&CursorsAnswer { cursors }))
+}

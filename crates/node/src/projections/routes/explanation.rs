@@ -1,0 +1,98 @@
+//! `GET /projections/{artifact_id}/explanation`: why an artifact is what it is.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
+use plimsoll_store::projection::PAGE_ROWS_MAX;
+use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, Said};
+
+use crate::app::App;
+use crate::http::access::Caller;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, artifact_in_path};
+use crate::http::problems::OfArtifact;
+use crate::http::response::cacheable_json;
+
+/// Explain the status and refs of an artifact
+///
+/// Shows the transition that decided each field on this node, and why, and the members that have another version at this moment.
+#[utoipa::path(
+    get,
+    path = "/projections/{artifact_id}/explanation",
+    tag = "projections",
+    params(
+        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
+            example = "spec-login-flow"),
+    ),
+    responses((status = 200, description = "The explanation.", body = Explained), OfArtifact),
+)]
+pub(super) async fn get_explanation(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (caller, artifact) = read(&app, request)?;
+    let tenant = &caller.tenant;
+    let explained = explanation(&app, tenant, &artifact).await?;
+    let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
+    let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
+    let members = match &app.cluster {
+        None => Vec::new(),
+        Some(cluster) => {
+            let _permit = app.requests.limits.questions.acquire_as(&caller)?;
+            cluster.tokens(tenant, &artifact).await
+        }
+    };
+    Ok(cacheable_json(&Explained {
+        artifact_id: artifact.to_string(),
+        committed_version: token.to_text(),
+        status: status.to_string(),
+        status_by: said(&by),
+        produced_refs: explanation.refs.iter().map(explained_ref).collect(),
+        members: members.iter().map(|there| member(there, token)).collect(),
+    }))
+}
+
+pub(super) fn read(app: &App, request: Request) -> Result<(Caller, ArtifactId), ApiError> {
+    let (head, _) = request.into_parts();
+    let caller = app.authorize_projections(&head.headers)?;
+    let artifact = artifact_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    Ok((caller, artifact))
+}
+
+/// The token of an artifact, and why it is what it is; `None` where it is not projected here. The two are of one moment
+/// unless a write came between, and then the explanation is the newer one.
+pub(super) async fn explanation(
+    app: &App,
+    tenant: &TenantId,
+    artifact: &ArtifactId,
+) -> Result<Option<(Token, Explanation)>, ApiError> {
+    let Some(cursor) = app.projections.cursor(tenant, artifact).await? else { return Ok(None) };
+    let facts = app.projections.visible_facts(tenant, artifact, PAGE_ROWS_MAX, |_| true).await?;
+    Ok(Some((cursor.token, explain(&facts))))
+}
+
+pub(super) fn said(by: &Decider) -> Said {
+    Said { transition_id: by.transition.to_string(), stamp: by.stamp.to_string() }
+}
+
+fn explained_ref(decided: &DecidedRef) -> ExplainedRef {
+    let why = match decided.why {
+        Why::Alone => "alone",
+        Why::Resolved => "resolved",
+        Why::Later => "later",
+    };
+    ExplainedRef { stands: stands(decided), by: said(&decided.by), why: why.to_owned() }
+}
+
+pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {
+    ProducedRef::from_parts(&decided.key, decided.resolution.as_ref())
+}
+
+fn member(there: &TokenThere, here: Token) -> MemberToken {
+    MemberToken {
+        node_id: there.node.to_string(),
+        region: there.region.to_string(),
+        committed_version: there.token.flatten().map(|token| token.to_text()),
+        same: there.token.map(|token| token == Some(here)),
+    }
+}

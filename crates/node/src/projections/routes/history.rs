@@ -1,0 +1,77 @@
+//! `GET /projections/{artifact_id}/transitions`.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_store::projection::Past;
+use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage};
+
+use super::projection;
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, artifact_in_path};
+use crate::http::page::{self, List};
+use crate::http::problems::OfArtifact;
+use crate::http::response::cacheable_json;
+
+/// Transitions that are read at a time: sixteen of the largest are some megabytes.
+const STEP: usize = 16;
+
+/// A page ends with the step that reaches this many refs: some megabytes at most.
+const PAGE_REFS: usize = 2_048;
+
+/// Read the history of an artifact
+///
+/// The transitions, sorted by the time of their first acceptance, newest first. A page can have fewer than `limit` items and still have a
+/// next one.
+#[utoipa::path(
+    get,
+    path = "/projections/{artifact_id}/transitions",
+    tag = "projections",
+    params(
+        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
+            example = "spec-login-flow"),
+        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
+        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
+    ),
+    responses((status = 200, description = "A page of the history.", body = HistoryPage), OfArtifact),
+)]
+pub(super) async fn get_history(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let tenant = app.authorize_projections(&head.headers)?.tenant;
+    let artifact = artifact_in_path(&head.uri)?;
+    let query = Query::parse(&head.uri, &["limit", "page"])?;
+    let limit = page::limit(&query)?;
+    let mut before = page::page(&query, List::History, |name| Timestamp::parse(name).ok())?;
+    let mut items: Vec<HistoryEntry> = Vec::new();
+    let mut refs = 0;
+    loop {
+        let step = STEP.min(limit - items.len());
+        let Some(page) = app.projections.history(&tenant, &artifact, before, step).await? else {
+            if items.is_empty() {
+                return Err(ApiError::not_projected());
+            }
+            // Retired between two steps: the history ends here.
+            before = None;
+            break;
+        };
+        refs += page.items.iter().map(|past| past.transition.refs().len()).sum::<usize>();
+        items.extend(page.items.into_iter().map(entry));
+        before = page.next;
+        if before.is_none() || items.len() == limit || refs >= PAGE_REFS {
+            break;
+        }
+    }
+    let next = before.map(|stamp| page::encode(List::History, &stamp.to_string()));
+    Ok(cacheable_json(&HistoryPage { items, next }))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is mapped over values")]
+fn entry(past: Past) -> HistoryEntry {
+    HistoryEntry {
+        transition_id: past.transition.id.to_string(),
+        status: past.transition.status.to_string(),
+        produced_refs: projection::produced_refs(past.transition.refs()),
+        stamp: past.stamp.to_string(),
+    }
+}

@@ -1,0 +1,67 @@
+//! `GET /projections/{artifact_id}`.
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::header;
+use plimsoll_domain::projection::ProducedRef;
+use plimsoll_wire::http::v1;
+
+use super::accepted_write::updated_at;
+use super::cursor;
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, artifact_in_path, matches_none};
+use crate::http::problems::OfArtifact;
+use crate::http::response::cacheable_json;
+
+/// Read the status of an artifact
+///
+/// Returns the status, the transition that set it, and all refs, as of one version.
+///
+/// If the id of an artifact is also a route, such as `changes`, percent-encode one of its letters.
+#[utoipa::path(
+    get,
+    path = "/projections/{artifact_id}",
+    tag = "projections",
+    params(
+        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
+            example = "spec-login-flow"),
+        ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
+            description = "The version that the client already has, in double quotes."),
+    ),
+    responses(
+        (status = 200, description = "The artifact.", body = v1::Projection,
+            headers(("ETag" = String, description = "The version, in double quotes."))),
+        (status = 304, description = "The client already has the current version.",
+            headers(("ETag" = String, description = "The version, in double quotes."))),
+        OfArtifact,
+    ),
+)]
+pub(super) async fn get_projection(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let (head, _) = request.into_parts();
+    let tenant = app.authorize_projections(&head.headers)?.tenant;
+    let artifact = artifact_in_path(&head.uri)?;
+    Query::none(&head.uri)?;
+    if let Some(cursor) = app.projections.cursor(&tenant, &artifact).await?
+        && matches_none(&head.headers, &cursor.text)?
+    {
+        return Ok(cursor::not_modified(&cursor.text));
+    }
+    let whole = app.projections.projection(&tenant, &artifact).await?.ok_or_else(ApiError::not_projected)?;
+    let token = whole.token.to_text();
+    let entity_tag = cursor::entity_tag(&token);
+    let body = v1::Projection {
+        artifact_id: artifact.into(),
+        status: whole.winner.status.into(),
+        transition_id: whole.winner.transition.into(),
+        produced_refs: produced_refs(&whole.refs),
+        updated_at: updated_at(&token).to_owned(),
+        committed_version: token,
+    };
+    Ok(([(header::ETAG, entity_tag)], cacheable_json(&body)).into_response())
+}
+
+/// Refs in the form they are posted in.
+pub(super) fn produced_refs(refs: &[ProducedRef]) -> Vec<v1::ProducedRef> {
+    refs.iter().map(|produced| v1::ProducedRef::from_parts(&produced.key, produced.resolution.as_ref())).collect()
+}

@@ -1,0 +1,80 @@
+//! `POST /projections/transitions`.
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_store::projection::Post;
+use plimsoll_wire::http::v1::{Accepted, PostTransition};
+
+use super::{accepted_write, cursor, submitting};
+use crate::app::App;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, acknowledgements, expectation, read_whole, submission};
+use crate::http::problems::OfTransition;
+use crate::http::response::json;
+
+/// Post a transition
+///
+/// Sets the status of an artifact, and adds its pull requests and issues. The response comes when the transition is on the disk of this
+/// node. A retry has the same `transition_id` and the same content: it changes nothing and gets 200, also at another node. The order of
+/// `produced_refs` does not matter.
+#[utoipa::path(
+    post,
+    path = "/projections/transitions",
+    tag = "transitions",
+    params(
+        ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
+            description = "Accept only if the artifact has one of these versions on this node, each in double quotes, or exists here, for `*`."),
+        ("If-None-Match" = Option<String>, Header, pattern = "^\\*$",
+            description = "Only `*` is supported: accept only if this node does not have the artifact."),
+        ("Plimsoll-Ack" = Option<u32>, Header, minimum = 0,
+            description = "The number of members that must have the transition on disk before the response. The default is 1."),
+    ),
+    request_body(content = PostTransition, content_type = "application/json", description = "At most 1 MiB."),
+    responses(
+        (status = 201, description = "The transition is accepted, and on the disk of this node.", body = Accepted,
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+        (status = 200, description = "The transition was accepted before, and nothing has changed.", body = Accepted,
+            headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
+        OfTransition,
+    ),
+)]
+pub(super) async fn post_transition(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+    let read = read(&app, request).await.inspect_err(|error| app.metrics.refused(&error.problem))?;
+    let Intent { tenant, acknowledgements, post } = read;
+    let artifact = post.submission.transition.artifact.clone();
+    let transition = post.submission.transition.id.clone();
+    let _awaiting = accepted_write::awaiting(&app, acknowledgements);
+    let outcome =
+        submitting::submit(&app, &tenant, post).await.inspect_err(|error| app.metrics.refused(&error.problem))?;
+    let accepted = accepted_write::count_outcome(&app, outcome)?;
+    if accepted_write::FeedAcks::now(&app, acknowledgements).of(&accepted) {
+        accepted_write::replicated(&app, acknowledgements).await?;
+    } else {
+        let waited = accepted_write::transitions_replicated(&app, &tenant, &[&transition], acknowledgements).await;
+        waited.into_iter().collect::<Result<(), _>>()?;
+    }
+    let body = accepted_write::body(&artifact, &transition, &accepted);
+    let entity_tag = cursor::entity_tag(&body.committed_version);
+    let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
+    Ok((status, [(header::ETAG, entity_tag)], json(&body)).into_response())
+}
+
+/// A request that was read, and may be put to the store.
+struct Intent {
+    tenant: TenantId,
+    acknowledgements: u32,
+    post: Post,
+}
+
+async fn read(app: &App, request: Request) -> Result<Intent, ApiError> {
+    let (head, body) = request.into_parts();
+    let tenant = app.authorize_write(&head.headers)?;
+    Query::none(&head.uri)?;
+    let acknowledgements = acknowledgements(&head.headers)?;
+    let expectation = expectation(&head.headers)?;
+    let text = read_whole(app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
+    let submission = submission(&text)?;
+    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation } })
+}

@@ -1,0 +1,105 @@
+//! Mounts the routes of all products, and makes the API of a node from them.
+//!
+//! A handler authorizes first, reads the request second, and looks at the store last. So a client without a token learns nothing about
+//! the data.
+
+mod docs;
+mod openapi;
+
+use axum::Router;
+use axum::response::Response;
+use http::{HeaderMap, Method, Uri};
+use utoipa::openapi::OpenApi;
+use utoipa_axum::router::OpenApiRouter;
+
+use crate::app::App;
+use crate::config::CorsOrigins;
+use crate::http::error::ApiError;
+use crate::http::middleware::{self, Api, Shortcuts};
+use crate::http::{cors, probes};
+use crate::projections::artifact_in_query;
+use crate::validation::queue_in_path;
+use crate::{
+    backup, cluster, console, directives, environments, forges, packages, projections, validation, whereabouts,
+};
+
+/// Every described route, without the node it will serve, and its description.
+pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
+    let (routes, mut description) = OpenApiRouter::with_openapi(openapi::base())
+        .merge(projections::routes::router())
+        .merge(directives::routes::router())
+        .merge(packages::routes::router())
+        .merge(validation::routes::router())
+        .merge(environments::routes::router())
+        .merge(whereabouts::routes::router())
+        .merge(forges::github::routes::router())
+        .merge(backup::routes::router())
+        .merge(cluster::routes::router())
+        .merge(probes::router())
+        .split_for_parts();
+    openapi::strip_null_headers(&mut description);
+    (routes, description)
+}
+
+/// The description as JSON: indented, in a stable order, with a line feed at its end.
+///
+/// # Panics
+/// Never: a description is JSON.
+#[must_use]
+pub fn openapi_json() -> String {
+    let (_, mut description) = described_routes();
+    artifact_in_query::describe(&mut description);
+    let mut text = description.to_pretty_json().expect("a description is JSON");
+    text.push('\n');
+    text
+}
+
+/// The methods and paths that have metrics of their own: those of the description, and those of the console.
+pub(crate) fn measured(description: &OpenApi) -> Vec<(Method, String)> {
+    described(description).into_iter().chain(console::routes()).collect()
+}
+
+/// The methods and paths of a description, the paths as the router matches them.
+pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
+    let paths = description.paths.paths.iter();
+    let methods = paths.flat_map(|(path, item)| {
+        let methods = [
+            (Method::GET, &item.get),
+            (Method::POST, &item.post),
+            (Method::PUT, &item.put),
+            (Method::DELETE, &item.delete),
+            (Method::PATCH, &item.patch),
+        ];
+        methods.into_iter().filter(|(_, operation)| operation.is_some()).map(|(method, _)| (method, path.clone()))
+    });
+    methods.collect()
+}
+
+/// Adds the documentation, the fallbacks, CORS and the console to the routes.
+pub(crate) fn with_console(routes: Router<App>, app: App, origins: &CorsOrigins) -> Router {
+    let console = console::router(routes.clone(), &app).method_not_allowed_fallback(middleware::method_not_allowed);
+    let router = routes
+        .merge(docs::router(openapi_json))
+        .fallback(middleware::no_such_route)
+        .method_not_allowed_fallback(middleware::method_not_allowed);
+    let router = match cors::layer(origins) {
+        Some(cors) => router.layer(cors),
+        None => router,
+    };
+    router.with_state(app).merge(console)
+}
+
+/// The router with the middleware around it.
+pub(crate) fn api(routes: Router<App>, app: App, origins: &CorsOrigins, seed: u64) -> Api {
+    let shortcuts = Shortcuts { resolve_alias, cached_read };
+    Api::new(with_console(routes, app.clone(), origins), shortcuts, app, seed, cors::layer(origins))
+}
+
+fn resolve_alias(uri: &Uri) -> Result<Option<Uri>, ApiError> {
+    Ok(artifact_in_query::resolve(uri)?.or_else(|| queue_in_path::resolve(uri)))
+}
+
+pub(crate) fn cached_read(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
+    projections::routes::cursor::fast_path(app, uri, headers)
+        .or_else(|| directives::routes::directive::fast_path(app, uri, headers))
+}

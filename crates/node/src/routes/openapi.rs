@@ -1,0 +1,76 @@
+//! The OpenAPI description, generated from the attributes of the handlers so that the two cannot drift apart.
+
+use plimsoll_wire::http::v1::{BatchLine, Change, PostTransition, TokenAndTime};
+use plimsoll_wire::problem::Problem;
+use utoipa::openapi::path::ParameterIn;
+use utoipa::openapi::schema::SchemaType;
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
+use utoipa::openapi::{OpenApi, RefOr, Schema, Type};
+use utoipa::{Modify, OpenApi as _};
+
+pub(super) fn base() -> OpenApi {
+    Base::openapi()
+}
+
+/// The description apart from the routes. It lists the schemas that no body refers to.
+#[derive(utoipa::OpenApi)]
+#[openapi(
+    info(
+        title = "plimsoll",
+        license(name = "Apache-2.0", identifier = "Apache-2.0"),
+        description = "The status of what a team works on, such as specs, pull requests and builds. Any node accepts writes, and all \
+            nodes replicate to each other.\n\nEvery error is a problem document (RFC 9457), `application/problem+json`, with a stable \
+            `type`.\n\nFor conditional requests, the entity tag is the artifact's `committed_version` in double quotes. Under \
+            `/projections`, unknown query parameters are rejected. Every route that has GET also has HEAD."
+    ),
+    tags(
+        (name = "where", description = "Where is my change? How far it has come, and what it waits for."),
+        (name = "overview", description = "What has happened lately, and how current this node's data is."),
+        (name = "transitions", description = "Post the statuses of artifacts."),
+        (name = "projections", description = "Read the statuses of artifacts, and retire artifacts."),
+        (name = "directives", description = "Texts that say what work is for, with a revision for each pull request. They are stored in \
+            the ledger: one order of events for all nodes."),
+        (name = "validation", description = "Post-merge validation: whether the trunk is green, and why not."),
+        (name = "environments", description = "Which package or commit runs where, and what ran before."),
+        (name = "events", description = "The events of the ledger."),
+        (name = "cluster", description = "The nodes and their state. These requests need an API token with the scope `admin`."),
+        (name = "client", description = "The command line, for CI jobs."),
+        (name = "backup", description = "What `plimsoll backup` reads: the data of all tenants. These requests need an API token with the \
+            scope `backup`."),
+        (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),
+    ),
+    components(schemas(Problem, PostTransition, BatchLine, Change, TokenAndTime)),
+    security(("bearer" = [])),
+    modifiers(&Bearer),
+)]
+struct Base;
+
+struct Bearer;
+
+impl Modify for Bearer {
+    fn modify(&self, openapi: &mut OpenApi) {
+        let description = "An API token of one tenant. Its scopes allow it to read (`read`), to write (`write`), and to manage the \
+            cluster (`admin`). A node can be configured to allow reads without a token.";
+        let scheme = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(description)).build();
+        let components = openapi.components.get_or_insert_default();
+        components.add_security_scheme("bearer", SecurityScheme::Http(scheme));
+    }
+}
+
+/// A header is there or not; `utoipa` describes one that need not be there as one that may be `null`.
+pub(super) fn strip_null_headers(description: &mut OpenApi) {
+    let items = description.paths.paths.values_mut();
+    let operations = items
+        .flat_map(|item| [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete])
+        .flatten();
+    for parameter in operations.flat_map(|operation| operation.parameters.iter_mut().flatten()) {
+        if let RefOr::T(parameter) = parameter
+            && let (ParameterIn::Header, Some(RefOr::T(Schema::Object(schema)))) =
+                (&parameter.parameter_in, &mut parameter.schema)
+            && let SchemaType::Array(types) = &schema.schema_type
+            && let Some(present) = types.iter().find(|one| **one != Type::Null)
+        {
+            schema.schema_type = SchemaType::Type(present.clone());
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Lists, reads, pauses and ingests queues.
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_domain::ledger::validation::{Action, QueueName};
+use plimsoll_wire::http::v1;
+
+use super::{PageParameters, QueueParameter, ReadHeaders, begin_read, queue_in_path, tagged};
+use crate::app::App;
+use crate::http::access::Scope;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, read_optional};
+use crate::http::ledger::{Reading, Writing};
+use crate::http::page::{self, List};
+use crate::http::problems::{OfIngest, OfLedgerRead, OfQueueWrite};
+use crate::http::response::json;
+use crate::validation::error::QueueError;
+use crate::validation::ingest::{Ingest, ingest};
+use crate::validation::views;
+
+/// List the queues
+#[utoipa::path(
+    get,
+    path = "/validation/queues",
+    tag = "validation",
+    params(PageParameters, ReadHeaders),
+    responses(
+        (status = 200, description = "A page of the list.", body = v1::ValidationQueuePage),
+        (status = 304, description = "Nothing has changed."),
+        OfLedgerRead,
+    ),
+)]
+pub(super) async fn list_queues(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let reading = Reading::begin(&app, &head.headers).await?;
+    let query = Query::parse(&head.uri, &["limit", "page"])?;
+    let (limit, after) = (page::limit(&query)?, page::page(&query, List::Queues, |name| QueueName::parse(name).ok())?);
+    let queues: Vec<_> =
+        app.queues.of(&reading.tenant).filter(|queue| Some(&queue.settings.name) > after.as_ref()).collect();
+    let mut items = Vec::new();
+    for queue in queues.iter().take(limit) {
+        items.push(queue.read(|state| views::queue(queue, state)).await?);
+    }
+    let next = items.last().filter(|_| queues.len() > limit).map(|last| page::encode(List::Queues, &last.name));
+    tagged(&reading, &head, &v1::ValidationQueuePage { items, next })
+}
+
+/// Read a queue
+///
+/// Its last green commit, how far the head is ahead of that, and the requests that build or wait.
+#[utoipa::path(
+    get,
+    path = "/validation/queues/{queue}",
+    tag = "validation",
+    params(QueueParameter, ReadHeaders),
+    responses(
+        (status = 200, description = "The queue.", body = v1::ValidationQueue),
+        (status = 304, description = "Nothing has changed."),
+        OfLedgerRead,
+    ),
+)]
+pub(super) async fn get_queue(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let (reading, queue) = begin_read(&app, &head).await?;
+    Query::none(&head.uri)?;
+    tagged(&reading, &head, &queue.read(|state| views::queue(queue, state)).await?)
+}
+
+/// Pause or resume a queue
+///
+/// A paused queue still ingests heads, and gives none of them a slot. This needs the scope `admin`.
+#[utoipa::path(
+    put,
+    path = "/validation/queues/{queue}",
+    tag = "validation",
+    params(
+        QueueParameter,
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, changes nothing."),
+    ),
+    request_body = v1::PutQueue,
+    responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfQueueWrite),
+)]
+pub(super) async fn put_queue(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
+    let mut writing = Writing::begin_with(&app, &head.headers, Scope::Admin)?;
+    let queue = queue_in_path(&app, &writing.tenant, &head.uri)?;
+    Query::none(&head.uri)?;
+    let put: v1::PutQueue = writing.receive_json(&app, &head, body).await?;
+    queue.create().await?;
+    writing.submit(queue.command(Action::Pause(put.paused))).await?;
+    Ok(json(&queue.read(|state| views::queue(queue, state)).await?))
+}
+
+/// Ingest the head of the branch
+///
+/// The same head has the same request, at any node and however often it is ingested. The body may be left out.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/ingest",
+    tag = "validation",
+    params(
+        QueueParameter,
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, changes nothing."),
+    ),
+    request_body = v1::PostIngest,
+    responses((status = 200, description = "The request of the head.", body = v1::Ingested), OfIngest),
+)]
+pub(super) async fn post_ingest(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
+    let mut writing = Writing::begin(&app, &head.headers)?;
+    let queue = queue_in_path(&app, &writing.tenant, &head.uri)?;
+    Query::none(&head.uri)?;
+    let v1::PostIngest { force_full } = writing.receive(&app, |room| read_optional(room, &head.headers, body)).await?;
+    let request = match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await
+    {
+        Err(QueueError::Submit(error)) => return Err(writing.api_error(error)),
+        request => request?,
+    };
+    let id = request.number.id(&queue.settings.name);
+    Ok(json(&v1::Ingested { id, number: request.number.number(), commit: request.commit.to_string() }))
+}

@@ -1,0 +1,153 @@
+//! The three routes of workers: take, renew and finish.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use http::request::Parts;
+use http::{StatusCode, Uri};
+use plimsoll_domain::ledger::Digest;
+use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
+use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
+use serde::de::DeserializeOwned;
+
+use super::{AttemptParameters, QueueParameter, attempt_in_path, queue_in_path};
+use crate::app::App;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{MediaType, Query, Wait, check_media_type, from_json, preferred_wait, read_up_to};
+use crate::http::ledger::Writing;
+use crate::http::problems::OfWorker;
+use crate::http::response::json;
+use crate::validation::views;
+use crate::validation::worker_protocol::{Renewal, Worker};
+
+/// Room for a MiB of output in which JSON escapes every byte.
+const BODY_BYTES_MAX: usize = 8 << 20;
+
+/// Take an attempt
+///
+/// Grants the lease on the next build of the queue. Renew it several times within `lease_s`, and then finish the attempt.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/take",
+    tag = "validation",
+    params(
+        QueueParameter,
+        ("Prefer" = Option<String>, Header, example = "wait=30", description = "`wait=<seconds>` delays a 204 until there is work, for up to 50 seconds."),
+    ),
+    request_body = v1::TakeAttempt,
+    responses(
+        (status = 200, description = "The worker has the lease.", body = v1::Assignment),
+        (status = 204, description = "There was nothing to build. Ask again."),
+        OfWorker,
+    ),
+)]
+pub(super) async fn take_attempt(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
+    let (mut writing, take): (_, v1::TakeAttempt) = receive(&app, &head, body).await?;
+    // An idle worker counts as a request that waits, not as a write.
+    writing.permit = Some(app.requests.limits.waits.acquire_for(&writing.tenant)?);
+    let worker = worker(&app, &writing, &head.uri, &take.lease)?;
+    let name = Label::new(&take.worker);
+    if !(1..=255).contains(&name.as_str().len()) {
+        return Err(invalid("worker", "must be a name of 1 to 255 bytes"));
+    }
+    let wait = preferred_wait(&head.headers).map_or(Duration::ZERO, Wait::duration);
+    let Some(build) = worker.take(&name, wait).await? else { return Ok(StatusCode::NO_CONTENT.into_response()) };
+    let settings = &worker.queue.settings;
+    Ok(json(&v1::Assignment {
+        queue: build.queue.into(),
+        request: build.request.number(),
+        attempt: build.attempt,
+        git: worker.queue.source.location().to_owned(),
+        branch: settings.branch.clone(),
+        head: build.head.to_string(),
+        base: build.base.map(|base| base.to_string()),
+        metadata: build.metadata,
+        lease_s: settings.lease.as_secs(),
+        deadline_s: settings.deadline.as_secs(),
+    }))
+}
+
+/// Renew the lease on an attempt
+///
+/// The worker's heartbeat, with new output of the build. After `lease-lost`, stop the build. After any other error, continue and retry.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/renew",
+    tag = "validation",
+    params(QueueParameter, AttemptParameters),
+    request_body = v1::RenewLease,
+    responses((status = 204, description = "The lease is renewed."), OfWorker),
+)]
+pub(super) async fn renew_lease(State(app): State<App>, head: Parts, body: Body) -> Result<StatusCode, ApiError> {
+    let (writing, renew): (_, v1::RenewLease) = receive(&app, &head, body).await?;
+    let worker = worker(&app, &writing, &head.uri, &renew.lease)?;
+    let run = renew.url.as_deref().map(run_at).transpose()?;
+    let renewal =
+        Renewal { has_started: !renew.preparing, run, output: &renew.output, output_offset: renew.output_offset };
+    worker.renew(attempt_in_path(&head.uri)?, renewal).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Finish an attempt
+///
+/// Reports the outcome, and ends the lease. The same report may be repeated.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish",
+    tag = "validation",
+    params(QueueParameter, AttemptParameters),
+    request_body = v1::FinishAttempt,
+    responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),
+)]
+pub(super) async fn finish_attempt(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
+    let (writing, finish): (_, v1::FinishAttempt) = receive(&app, &head, body).await?;
+    let (worker, path) = (worker(&app, &writing, &head.uri, &finish.lease)?, attempt_in_path(&head.uri)?);
+    let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
+        return Err(invalid(
+            "outcome",
+            format_args!("must be one of: {}", AttemptOutcome::ALL.map(AttemptOutcome::name).join(", ")),
+        ));
+    };
+    worker.finish(path, AttemptEnd::new(outcome, &finish.detail), &finish.output).await?;
+    let request = worker.queue.read(|state| state.known_request(path.request)).await?;
+    Ok(json(&views::request(&worker.queue.settings.name, &request)))
+}
+
+async fn receive<'a, Call: DeserializeOwned>(
+    app: &'a App,
+    head: &Parts,
+    body: Body,
+) -> Result<(Writing<'a>, Call), ApiError> {
+    let mut writing = Writing::begin(app, &head.headers)?;
+    Query::none(&head.uri)?;
+    check_media_type(&head.headers, MediaType::Json)?;
+    let body = writing.receive(app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+    Ok((writing, from_json(&body)?))
+}
+
+fn worker<'a>(app: &'a App, writing: &'a Writing<'_>, uri: &Uri, secret: &str) -> Result<Worker<'a>, ApiError> {
+    let queue = queue_in_path(app, &writing.tenant, uri)?;
+    if let Some(runner) = &queue.runner {
+        let detail =
+            format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, runner.name());
+        return Err(ApiError::new(Kind::OtherRunner, detail));
+    }
+    if app.is_drill {
+        return Err(ApiError::new(Kind::OtherRunner, "this node was restored for a drill, and takes no workers"));
+    }
+    if !(16..=128).contains(&secret.len()) {
+        return Err(invalid("lease", "must be a random text of 16 to 128 bytes, such as a UUID"));
+    }
+    Ok(Worker { queue, actor: &writing.actor, lease: Digest::of(secret.as_bytes()) })
+}
+
+fn run_at(url: &str) -> Result<Run, ApiError> {
+    let is_web_page = url.parse::<Uri>().is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
+    if !is_web_page || url.len() > Label::BYTES_MAX {
+        return Err(invalid("url", format_args!("must be an http or https URL of at most {} bytes", Label::BYTES_MAX)));
+    }
+    Ok(Run { id: Label::default(), url: Some(Label::new(url)) })
+}

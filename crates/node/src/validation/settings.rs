@@ -1,0 +1,147 @@
+//! The table `validation` of the configuration file. It has no variables and no flags.
+
+mod conflicts;
+mod git_names;
+
+use std::time::Duration;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::validation::{Label, QueueName, SLOTS_MAX};
+use toml::Value;
+
+use super::leader::webhooks::WebhookOptions;
+use super::options::{GitOptions, QueueOptions, RunnerOptions};
+use super::runners::github_actions::ActionsOptions;
+use super::{QueueSettings, ValidationOptions};
+use crate::config::fields::Fields;
+use crate::config::rules::path;
+use crate::forges::github::ApiAddress;
+use crate::http::remote_server::Url;
+
+/// The key of the table.
+pub(crate) const KEY: &str = "validation";
+
+/// Each queue has its own tasks at the leader, and its own series of metrics.
+const QUEUES_MAX: usize = 10_000;
+
+/// Each webhook has a task and a cursor for each of its queues.
+const WEBHOOKS_MAX: usize = 64;
+
+const DAY_S: u32 = 86_400;
+
+const QUEUE_KEYS: &[&str] = &[
+    "name",
+    "tenant",
+    "git",
+    "git_token_file",
+    "repository",
+    "branch",
+    "runner",
+    "max_concurrent",
+    "deadline_s",
+    "lease_s",
+    "promote",
+    "poll_s",
+    "open_ingest",
+];
+
+/// The defaults that follow from other settings.
+pub(crate) struct Inherited<'a> {
+    /// The tenant of all API tokens, if they have the same one.
+    pub(crate) tenant: Option<&'a TenantId>,
+    pub(crate) github_api: &'a ApiAddress,
+}
+
+/// Reads the table into `options`.
+pub(crate) fn apply(table: &Value, inherited: &Inherited<'_>, options: &mut ValidationOptions) -> Result<(), String> {
+    let fields = Fields::new(table, &["queues", "webhooks"])?;
+    options.queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
+    options.webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
+    conflicts::check(&options.queues, &options.webhooks)
+}
+
+/// Reads a list of tables. An error has the name of its table, or else its position.
+fn each<Parsed>(
+    noun: &str,
+    tables: &[Value],
+    parse: impl Fn(&Value) -> Result<Parsed, String>,
+) -> Result<Vec<Parsed>, String> {
+    let parsed = (1..).zip(tables).map(|(position, table)| {
+        parse(table).map_err(|rule| match table.get("name").and_then(Value::as_str) {
+            Some(name) => format!("{noun} {name:?}: {rule}"),
+            None => format!("{noun} {position}: {rule}"),
+        })
+    });
+    parsed.collect()
+}
+
+fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, String> {
+    let fields = Fields::new(table, QUEUE_KEYS)?;
+    let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| inherited.tenant.cloned());
+    let tenant = tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?;
+    let defaults = QueueSettings::new(tenant, fields.required_text("name", QueueName::parse)?);
+    let git = GitOptions {
+        location: fields.required_text("git", git_names::location)?,
+        token_file: fields.text("git_token_file", path)?,
+    };
+    let settings = QueueSettings {
+        repository: fields.text("repository", |text| git_names::repository(text, &git.location))?,
+        branch: fields.text("branch", git_names::branch)?.unwrap_or(defaults.branch),
+        max_concurrent: fields.number("max_concurrent", 1..=SLOTS_MAX)?.unwrap_or(defaults.max_concurrent),
+        deadline: fields.seconds("deadline_s", 1..=7 * DAY_S)?.unwrap_or(defaults.deadline),
+        lease: fields.seconds("lease_s", 1..=600)?.unwrap_or(defaults.lease),
+        promote: fields.text("promote", git_names::full_ref)?,
+        poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
+        open_ingest: fields.boolean("open_ingest")?.unwrap_or(defaults.open_ingest),
+        ..defaults
+    };
+    let runner = fields.value("runner", |value| runner(value, &settings.branch, inherited.github_api))?;
+    Ok(QueueOptions { settings, git, runner: runner.unwrap_or(RunnerOptions::Worker) })
+}
+
+fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {
+    match value.as_str() {
+        Some("worker") => Ok(RunnerOptions::Worker),
+        Some("fake") => Ok(RunnerOptions::Fake),
+        None if value.is_table() => github_actions(value, branch, github_api).map(RunnerOptions::GithubActions),
+        _ => Err(r#"must be "worker", "fake", or a table with github_actions, workflow and token_file"#.to_owned()),
+    }
+}
+
+fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Result<ActionsOptions, String> {
+    let fields = Fields::new(table, &["github_actions", "workflow", "api", "token_file", "ref", "poll_s"])?;
+    Ok(ActionsOptions {
+        repository: fields.required_text("github_actions", git_names::github_repository)?,
+        workflow: fields.required_text("workflow", git_names::workflow)?,
+        api: fields.text("api", ApiAddress::parse)?.unwrap_or_else(|| github_api.clone()),
+        token_file: fields.required_text("token_file", path)?,
+        reference: fields.text("ref", git_names::ref_name)?.unwrap_or_else(|| branch.to_owned()),
+        poll: fields.seconds("poll_s", 1..=600)?.unwrap_or(Duration::from_secs(5)),
+    })
+}
+
+fn webhook(table: &Value) -> Result<WebhookOptions, String> {
+    let fields = Fields::new(table, &["name", "url", "secret_file", "tenant", "queues"])?;
+    Ok(WebhookOptions {
+        name: fields.required_text("name", webhook_name)?,
+        url: fields.required_text("url", Url::parse)?,
+        secret_file: fields.required_text("secret_file", path)?,
+        tenant: fields.text("tenant", TenantId::parse)?,
+        queues: fields
+            .value("queues", |list| queue_names(list).ok_or("must be a list of one or more names of queues"))?,
+    })
+}
+
+fn webhook_name(text: &str) -> Result<Label, &'static str> {
+    let name = Label::new(text);
+    let is_valid = (1..=64).contains(&text.len()) && name.as_str() == text;
+    is_valid.then_some(name).ok_or("must have 1 to 64 bytes, without control characters or surrounding spaces")
+}
+
+fn queue_names(list: &Value) -> Option<Vec<QueueName>> {
+    let names = list.as_array().filter(|names| !names.is_empty())?;
+    names.iter().map(|name| QueueName::parse(name.as_str()?).ok()).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,186 @@
+//! The handlers of the service `Stovepipe`. Each authorizes first, then checks its arguments, and then reads.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use http::{HeaderMap, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Actor;
+use plimsoll_domain::ledger::validation::{CommitId, QueueName, RequestNumber};
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_store::options::WallClock;
+use tonic::{Request, Response, Status};
+
+use super::history::{histories_of_commit, history, millis};
+use super::listing::Listing;
+use super::proto::stovepipe_server::Stovepipe;
+use super::proto::{self, QueueEnablement};
+use super::status::{invalid, status};
+use crate::app::App;
+use crate::http::access::{Caller, Scope};
+use crate::http::extract::wants_latest;
+use crate::validation::error::QueueError;
+use crate::validation::ingest::{Ingest, ingest};
+use crate::validation::queue_handle::{LocalState, QueueHandle};
+use crate::validation::views::first_green;
+
+type Reply<Message> = Result<Response<Message>, Status>;
+
+pub(super) struct StovepipeService {
+    pub(super) app: App,
+    pub(super) clock: WallClock,
+}
+
+#[async_trait]
+impl Stovepipe for StovepipeService {
+    /// It needs no token, so it shows no more of the machine than `/healthz` does.
+    async fn ping(&self, call: Request<proto::PingRequest>) -> Reply<proto::PingResponse> {
+        let message = call.into_inner().message;
+        Ok(Response::new(proto::PingResponse {
+            message: if message.is_empty() { "pong!".to_owned() } else { format!("echo: {message}") },
+            service_name: "stovepipe".to_owned(),
+            timestamp: millis((self.clock)()) / 1_000,
+            hostname: self.app.projections.identity().node.to_string(),
+        }))
+    }
+
+    async fn ingest(&self, call: Request<proto::IngestRequest>) -> Reply<proto::IngestResponse> {
+        let (headers, call) = split(call);
+        let (queue, actor) = self.queue_to_ingest(&headers, &call.queue)?;
+        check_enablement(call.enablement)?;
+        let call = Ingest { actor, id: queue.ledger.draw_command_id(), force_full: call.force_full };
+        match ingest(queue, call).await {
+            Ok(request) => Ok(Response::new(proto::IngestResponse { id: request.number.id(&queue.settings.name) })),
+            // Messages of git name hosts and paths.
+            Err(QueueError::Source(_)) if is_anonymous(&headers) => {
+                Err(Status::unavailable("cannot read the repository; a call with an API token shows the cause"))
+            }
+            Err(error) => Err(status(error)),
+        }
+    }
+
+    async fn get_request_history_by_id(
+        &self,
+        call: Request<proto::GetRequestHistoryByIdRequest>,
+    ) -> Reply<proto::GetRequestHistoryByIdResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let number = request_number(&queue.settings.name, &call.request_id)?;
+        let request = read(queue, &headers, |state| state.request(number)).await?.ok_or_else(request_not_found)?;
+        let proto::RequestHistory { events, request_summary, .. } = history(&queue.settings.name, &request);
+        Ok(Response::new(proto::GetRequestHistoryByIdResponse { events, request_summary }))
+    }
+
+    async fn get_request_history_by_uri(
+        &self,
+        call: Request<proto::GetRequestHistoryByUriRequest>,
+    ) -> Reply<proto::GetRequestHistoryByUriResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let commit = CommitId::parse(&call.uri).map_err(|rule| invalid("uri", rule))?;
+        let histories = read(queue, &headers, |state| histories_of_commit(state, &commit)).await?;
+        if histories.is_empty() {
+            return Err(Status::not_found("the queue has no request for this commit"));
+        }
+        Ok(Response::new(proto::GetRequestHistoryByUriResponse { histories }))
+    }
+
+    async fn list(&self, call: Request<proto::ListRequest>) -> Reply<proto::ListResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let listing = Listing::parse(&queue.settings, &call)?;
+        let page = read(queue, &headers, |state| listing.page(queue.ledger.ledger(), state)).await?;
+        page.map(Response::new)
+            .ok_or_else(|| Status::unavailable("this node lags behind the one that sent the previous page"))
+    }
+
+    async fn nearest_green_commit_that_includes(
+        &self,
+        call: Request<proto::NearestGreenCommitThatIncludesRequest>,
+    ) -> Reply<proto::NearestGreenCommitThatIncludesResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let commit = CommitId::parse(&call.desired_commit_uri).map_err(|rule| invalid("desired_commit_uri", rule))?;
+        if !call.project.is_empty() {
+            return Err(Status::unimplemented("project must be empty: verdicts are for the whole repository"));
+        }
+        let found = read(queue, &headers, |state| {
+            state.location(&commit)?.map(|at| first_green(queue, at.position)).transpose()
+        });
+        let green = found.await?.ok_or_else(|| Status::not_found("there is no such commit on the branch"))?;
+        let response = green.map(|green| proto::NearestGreenCommitThatIncludesResponse {
+            closest_containing_commit_uri: green.commit.to_string(),
+            request_id: green.verdict.request.id(&queue.settings.name),
+        });
+        Ok(Response::new(response.unwrap_or_default()))
+    }
+}
+
+impl StovepipeService {
+    fn queue_to_read(&self, headers: &HeaderMap, name: &str) -> Result<&Arc<QueueHandle>, Status> {
+        self.queue(&self.app.authorize(headers, Scope::Read).map_err(status)?.tenant, name)
+    }
+
+    /// A call with a token is always judged by that. Without one, a closed queue looks like an unknown one.
+    fn queue_to_ingest(&self, headers: &HeaderMap, name: &str) -> Result<(&Arc<QueueHandle>, Actor), Status> {
+        let is_open = |queue: &&Arc<QueueHandle>| queue.settings.open_ingest && queue.settings.name.as_str() == name;
+        if is_anonymous(headers)
+            && let Some(queue) = self.app.queues.all().find(is_open)
+        {
+            self.app.rate_limits.check(&Caller::without_token(&queue.settings.tenant)).map_err(status)?;
+            return Ok((queue, Actor::parse("anonymous").expect("it has no control characters")));
+        }
+        let (tenant, actor) = self.app.identify(headers, Scope::Write).map_err(status)?;
+        Ok((self.queue(&tenant, name)?, actor))
+    }
+
+    fn queue(&self, tenant: &TenantId, name: &str) -> Result<&Arc<QueueHandle>, Status> {
+        let name = QueueName::parse(name).map_err(|rule| invalid("queue", rule))?;
+        if self.app.ledger.is_none() {
+            return Err(Status::unavailable("this node does not take part in the ledger: see its log"));
+        }
+        let unknown =
+            || invalid("queue", format_args!("{name} is not configured for the tenant {tenant} at this node"));
+        self.app.queues.get(tenant, &name).ok_or_else(unknown)
+    }
+}
+
+fn split<Message>(call: Request<Message>) -> (HeaderMap, Message) {
+    let (metadata, _, message) = call.into_parts();
+    (metadata.into_headers(), message)
+}
+
+fn is_anonymous(headers: &HeaderMap) -> bool {
+    !headers.contains_key(header::AUTHORIZATION)
+}
+
+/// Reads the local replica. It catches up first if the client asks for that, or if this node may have shown more than it has now.
+async fn read<Value>(
+    queue: &QueueHandle,
+    headers: &HeaderMap,
+    read: impl Fn(&LocalState<'_>) -> Result<Value, LedgerError>,
+) -> Result<Value, Status> {
+    queue.ledger.prepare_read(wants_latest(headers).map_err(status)?).await.map_err(status)?;
+    queue.read(read).await.map_err(status)
+}
+
+/// If the field were ignored, a client would believe that it has disabled the queue.
+fn check_enablement(value: i32) -> Result<(), Status> {
+    match QueueEnablement::try_from(value) {
+        Ok(QueueEnablement::Unknown) => Ok(()),
+        Ok(_) => Err(Status::unimplemented("enablement must be left out: pause and resume a queue over HTTP")),
+        Err(_) => Err(invalid("enablement", "must be a value of QueueEnablement")),
+    }
+}
+
+fn request_number(queue: &QueueName, id: &str) -> Result<RequestNumber, Status> {
+    let qualified = id.strip_prefix("request/").and_then(|rest| rest.rsplit_once('/'));
+    let (named_queue, number) = qualified.unwrap_or((queue.as_str(), id));
+    let rule = "must be a positive number without leading zeros, or request/<queue>/<number>";
+    let number = RequestNumber::parse(number).ok_or_else(|| invalid("request_id", rule))?;
+    if named_queue == queue.as_str() { Ok(number) } else { Err(request_not_found()) }
+}
+
+fn request_not_found() -> Status {
+    Status::not_found("the queue has no such request")
+}

@@ -1,0 +1,97 @@
+//! `GET /where`.
+
+use axum::extract::State;
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
+use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::lookup::{Lookup, LookupError};
+use super::{TRACKED, answer};
+use crate::app::App;
+use crate::http::access::Scope;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, wants_latest};
+use crate::http::ledger::{Reading, age_of, ledger_of};
+use crate::http::problems::OfLedgerRead;
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(get_where))
+}
+
+/// Find out where a change is
+///
+/// How far a change has come: asked for, tracked, merged, validated, packaged, running; and what it waits for. The node answers from its own
+/// data, also while it is cut off. If several things match, the answer lists them.
+#[utoipa::path(
+    get,
+    path = "/where",
+    tag = "where",
+    params(
+        ("of" = String, Query, min_length = 1, example = "acme/web#7",
+            description = "A pull request as its URL or `owner/repo#7`; a commit or 7 or more of its first digits; an artifact; a directive; \
+                or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind."),
+        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of the ledger at all nodes. \
+            It needs a quorum."),
+    ),
+    responses((status = 200, description = "The steps of the change, or several matches.", body = v1::Whereabouts), OfLedgerRead),
+)]
+async fn get_where(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+    let reading = begin(&app, &head).await?;
+    let query = Query::parse(&head.uri, &["of"])?;
+    let text = query.get("of").map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {
+        ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
+    })?;
+    let (tenant, consensus) = (&reading.tenant, reading.ledger);
+    let lookup =
+        Lookup { tenant, consensus, projections: &app.projections, queues: &app.queues, indexes: &app.indexes };
+    let mut found = answer(&lookup, text).await?.ok_or_else(|| {
+        let detail = format!("nothing at this node matches it. {}", hint(text));
+        reading.aged(ApiError::new(Kind::NotFound, detail))
+    })?;
+    found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
+    found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
+    for step in found.steps.iter_mut().filter(|step| found.cut_off && step.kind != TRACKED) {
+        step.staleness_ms = found.staleness_ms;
+    }
+    Ok(reading.answer(&found))
+}
+
+fn hint(text: &str) -> &'static str {
+    if PullRequestUrl::parse(text).is_ok()
+        || PullRequestName::parse(text).is_some_and(|name| name.repository.as_str().contains('/'))
+    {
+        "A pull request is found by a directive, an artifact, a report of its state, or its number in a title on a queue with its `repository`"
+    } else if CommitRef::parse(text).is_some() {
+        "A commit is found on the branch of a queue, as a reported merge commit, or in the subject of a package"
+    } else {
+        "Give a pull request as its URL or owner/repo#7, 7 or more digits of a commit, a whole digest, or an id with its letter case"
+    }
+}
+
+/// A cluster that has no ledger still has artifacts.
+async fn begin<'a>(app: &'a App, head: &Parts) -> Result<Reading<'a>, ApiError> {
+    if app.ledger.as_ref().is_none_or(|ledger| ledger.id().is_some()) {
+        return Reading::begin(app, &head.headers).await;
+    }
+    let (caller, ledger) = (app.authorize(&head.headers, Scope::Read)?, ledger_of(app)?);
+    if wants_latest(&head.headers)? {
+        ledger.catch_up_with_latest().await?;
+    }
+    Ok(Reading::of(ledger, caller, age_of(ledger)))
+}
+
+impl From<LookupError> for ApiError {
+    fn from(error: LookupError) -> Self {
+        match error {
+            LookupError::Ledger(error) => error.into(),
+            LookupError::Projections(error) => error.into(),
+            LookupError::Index(error) => error.into(),
+        }
+    }
+}
