@@ -5,27 +5,22 @@ mod groups;
 #[cfg(test)]
 mod reference;
 
-use std::fmt;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use plimsoll_client::{Client, ConfigError, RetryPolicy};
 
 use crate::backup::{BackupArguments, RestoreArguments};
 use crate::bench::BenchArguments;
+use crate::cluster::tls::TlsCommand;
 use crate::dev::DevArguments;
 use crate::exit;
-use crate::export::ExportArguments;
 use crate::migrate::MigrateArguments;
-use crate::printer::{Format, Notices};
+use crate::options::Global;
+use crate::projections::export::ExportArguments;
 use crate::serve::ServeArguments;
-use crate::tls::TlsCommand;
 
-pub(crate) use data::{
-    ConsistencyArguments, CursorArguments, DataCommand, ImportArguments, PageArguments, PostArguments,
-};
+pub(crate) use data::DataCommand;
 pub(crate) use groups::{command, parse};
 
 /// Plimsoll stores the status of what your team works on, such as specs, pull requests and builds, and replicates it between
@@ -76,60 +71,6 @@ Examples:
 
 fn long_help() -> String {
     format!("{EXAMPLES}\n\n{}", exit::TABLE)
-}
-
-/// The options of every command.
-#[derive(Clone, Args)]
-pub(crate) struct Global {
-    /// The URL of a node, or of up to 16 nodes of one cluster, separated by commas or each with its own --url.
-    #[arg(long, global = true, env = "PLIMSOLL_URL", default_value = "http://127.0.0.1:7171", value_name = "URL")]
-    #[arg(value_delimiter = ',', help_heading = GLOBAL)]
-    pub(crate) url: Vec<String>,
-    /// Your API token. Prefer the variable: other users of the machine can read command lines.
-    #[arg(long, global = true, env = "PLIMSOLL_TOKEN", hide_env_values = true, value_name = "SECRET", help_heading = GLOBAL)]
-    pub(crate) token: Option<String>,
-    /// The format of results and errors: text for people, json for programs.
-    #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
-    pub(crate) output: Format,
-    /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command tries again for up to a minute.
-    #[arg(long, global = true, default_value = "10", value_name = "SECONDS", value_parser = seconds, help_heading = GLOBAL)]
-    pub(crate) timeout: Duration,
-}
-
-const GLOBAL: &str = "Global options";
-
-impl fmt::Debug for Global {
-    /// Without the secret.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { url, token, output, timeout } = self;
-        formatter
-            .debug_struct("Global")
-            .field("url", url)
-            .field("token", &token.as_ref().map(|_| "redacted"))
-            .field("output", output)
-            .field("timeout", timeout)
-            .finish()
-    }
-}
-
-impl Global {
-    /// The secret; an empty one is none.
-    pub(crate) fn token(&self) -> Option<&str> {
-        self.token.as_deref().filter(|token| !token.is_empty())
-    }
-
-    /// The client these options describe. It prints a notice when it switches to another node.
-    pub(crate) fn client(&self, retry: RetryPolicy, notices: Notices) -> Result<Client, ConfigError> {
-        let mut builder = Client::builder_of(&self.url).timeout(self.timeout).retry(retry);
-        let waits = notices.clone();
-        builder = builder.on_switch(move |switch| notices.switched(switch)).on_retry(move |retry| waits.retries(retry));
-        // A connection is given less, so that "cannot connect" is told from "does not answer".
-        builder = builder.connect_timeout(self.timeout.div_f64(2.0).min(Duration::from_secs(3)));
-        if let Some(token) = self.token() {
-            builder = builder.token(token);
-        }
-        builder.build()
-    }
 }
 
 /// A command.
@@ -223,16 +164,12 @@ Example:
     },
 }
 
-fn seconds(text: &str) -> Result<Duration, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) if seconds > 0.0 && seconds <= 3600.0 => Ok(Duration::from_secs_f64(seconds)),
-        _ => Err("must be a number of seconds above 0, up to 3600".to_owned()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::printer::Format;
 
     #[test]
     fn the_command_line_is_consistent() {

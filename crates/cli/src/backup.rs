@@ -27,8 +27,8 @@ use clap::Args;
 use plimsoll_node::EngineKind;
 
 use self::storage::Location;
-use crate::arguments::Global;
 use crate::failure::Failure;
+use crate::options::Global;
 use crate::printer::Printer;
 
 /// What `backup` takes.

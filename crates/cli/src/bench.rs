@@ -48,8 +48,8 @@ use target::Target;
 use template::Names;
 use workload::{Mix, Plan};
 
-use crate::arguments::Global;
 use crate::failure::Failure;
+use crate::options::Global;
 use crate::printer::{Lines, Printer};
 
 /// The connections of the cases that are about many.

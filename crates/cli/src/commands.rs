@@ -1,43 +1,23 @@
-//! The commands.
+//! Runs the command that the command line names.
 
-mod cluster;
-pub(crate) mod directive;
-pub(crate) mod environment;
-mod explain;
-mod gate;
-pub(crate) mod ledger;
-pub(crate) mod mirror;
-pub(crate) mod package;
-mod pagination;
-mod post;
-mod read;
-mod subject;
-#[cfg(test)]
-mod tests;
-pub(crate) mod validation;
-mod watch;
-pub(crate) mod whereabouts;
-
-use std::fs::{self, File};
-use std::io::{self, Read};
+use std::fs;
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap_complete::Shell;
-use encoding_rs_io::DecodeReaderBytesBuilder;
 use plimsoll_client::{Client, ConfigError, RetryPolicy};
 use serde_json::json;
 
-use self::validation::ValidationCommand;
-use crate::arguments::{Arguments, Command, DataCommand, Global, command};
-use crate::bench;
-use crate::dev;
+use crate::arguments::{Arguments, Command, DataCommand, command};
+use crate::cluster::{ledger, members, tls};
 use crate::failure::Failure;
-use crate::import;
+use crate::options::Global;
 use crate::printer::{Notices, Printer};
-use crate::{backup, export, migrate, serve, tls};
+use crate::projections::{explain, export, import, mirror, post, read, watch};
+use crate::validation::{self, ValidationCommand};
+use crate::{backup, bench, dev, directives, environments, migrate, packages, serve, whereabouts};
 
 /// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
 /// come back a minute.
@@ -103,11 +83,11 @@ pub(crate) async fn ask(
 ) -> Result<(), Failure> {
     match command {
         DataCommand::Where(arguments) => whereabouts::run(client, arguments, printer).await,
-        DataCommand::Deployed(arguments) => environment::deployed(client, arguments, printer).await,
+        DataCommand::Deployed(arguments) => environments::deployed(client, arguments, printer).await,
         DataCommand::Environments { pages, consistency } => {
-            environment::list(client, pages, *consistency, printer).await
+            environments::list(client, pages, *consistency, printer).await
         }
-        DataCommand::Environment(arguments) => environment::run(client, arguments, printer).await,
+        DataCommand::Environment(arguments) => environments::run(client, arguments, printer).await,
         DataCommand::Post(post) => post::post(client, post, printer).await,
         DataCommand::Import(import) => import::import(client, import, global.token(), printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
@@ -118,33 +98,23 @@ pub(crate) async fn ask(
         DataCommand::Watch { from } => watch::watch(client, from.clone(), printer).await,
         DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, global.token(), printer).await,
         DataCommand::Delete { artifact_id, if_match } => {
-            delete(client, artifact_id, if_match.as_deref(), printer).await
+            post::delete(client, artifact_id, if_match.as_deref(), printer).await
         }
-        DataCommand::Directive(command) => directive::run(client, command, printer).await,
+        DataCommand::Directive(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
-        DataCommand::Push(arguments) => package::push(client, arguments, printer).await,
-        DataCommand::Pull { package, folder } => package::pull(client, package, folder, printer).await,
-        DataCommand::Packages(arguments) => package::list(client, arguments, printer).await,
-        DataCommand::Package { package, delete: true } => package::delete(client, package, printer).await,
-        DataCommand::Package { package, delete: false } => package::show(client, package, printer).await,
-        DataCommand::Manifest(arguments) => package::manifest(client, arguments, printer).await,
+        DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,
+        DataCommand::Pull { package, folder } => packages::pull(client, package, folder, printer).await,
+        DataCommand::Packages(arguments) => packages::list(client, arguments, printer).await,
+        DataCommand::Package { package, delete: true } => packages::delete(client, package, printer).await,
+        DataCommand::Package { package, delete: false } => packages::show(client, package, printer).await,
+        DataCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
         DataCommand::Events(events) => ledger::events(client, events, printer).await,
         DataCommand::Ledger(command) => ledger::run(client, command, printer).await,
-        DataCommand::Status { watch } => cluster::status(client, *watch, printer).await,
-        DataCommand::Members => cluster::members(client, printer).await,
-        DataCommand::Leave => cluster::leave(client, printer).await,
-        DataCommand::Forget { node_id } => cluster::forget(client, node_id, printer).await,
+        DataCommand::Status { watch } => members::status(client, *watch, printer).await,
+        DataCommand::Members => members::members(client, printer).await,
+        DataCommand::Leave => members::leave(client, printer).await,
+        DataCommand::Forget { node_id } => members::forget(client, node_id, printer).await,
     }
-}
-
-async fn delete(
-    client: &Client,
-    artifact_id: &str,
-    if_match: Option<&str>,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    client.delete(artifact_id, if_match).await.map_err(Failure::request(format!("retire {artifact_id:?}")))?;
-    printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))
 }
 
 fn completions(shell: Shell, printer: &mut Printer) -> Result<(), Failure> {
@@ -162,25 +132,4 @@ fn manual_pages(folder: &Path, printer: &mut Printer) -> Result<(), Failure> {
     let cannot = |error| Failure::Config { detail: format!("cannot write to {}: {error}", folder.display()) };
     let pages = write().map_err(cannot)?;
     printer.answer(&json!({"pages": pages}), || format!("wrote {pages} pages to {}", folder.display()))
-}
-
-/// Whether a file's name stands for standard input.
-pub(crate) fn is_standard_input(file: &Path) -> bool {
-    file.as_os_str() == "-"
-}
-
-/// Opens a file of text, or standard input. It is read as UTF-8, also where its mark says that it is UTF-16, and without the mark.
-pub(crate) fn open(file: &Path) -> Result<Box<dyn Read>, Failure> {
-    let decode = |bytes: Box<dyn Read>| {
-        let decoder =
-            DecodeReaderBytesBuilder::new().bom_override(true).strip_bom(true).utf8_passthru(true).build(bytes);
-        Box::new(decoder) as Box<dyn Read>
-    };
-    if is_standard_input(file) {
-        return Ok(decode(Box::new(io::stdin().lock())));
-    }
-    match File::open(file) {
-        Ok(opened) => Ok(decode(Box::new(opened))),
-        Err(error) => Err(Failure::Config { detail: format!("cannot open {}: {error}", file.display()) }),
-    }
 }

@@ -20,8 +20,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::failure::Failure;
 use crate::printer::Printer;
-use crate::serve::{Signals, failed, stop};
-use crate::telemetry;
+use crate::serve::{Signals, failed, stop, telemetry};
 
 use node_control::{NodeControl, Orders};
 use repository::Repository;

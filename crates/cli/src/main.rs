@@ -6,21 +6,26 @@
 mod arguments;
 mod backup;
 mod bench;
+mod cluster;
 mod commands;
-mod descriptors;
 mod dev;
+mod directives;
+mod environments;
 mod exit;
-mod export;
 mod failure;
 #[cfg(test)]
 mod fake_node;
-mod import;
+mod gate;
+mod input;
 mod migrate;
+mod options;
 mod own_files;
+mod packages;
 mod printer;
+mod projections;
 mod serve;
-mod telemetry;
-mod tls;
+mod validation;
+mod whereabouts;
 
 use std::process::ExitCode;
 

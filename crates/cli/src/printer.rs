@@ -4,6 +4,8 @@
 //! for control characters, so that it cannot steer a terminal: see [`lines`].
 
 mod lines;
+pub(crate) mod pagination;
+pub(crate) mod table;
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal as _, Write};

@@ -3,6 +3,9 @@
 //! This module has the concerns of the process: reading the environment and the file of settings, the log, the runtime, signals. The flags
 //! are made from the table of settings, so that each setting has its flag.
 
+mod descriptors;
+pub(crate) mod telemetry;
+
 use std::ffi::OsString;
 use std::fs;
 use std::io;
@@ -22,11 +25,10 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 
-use crate::descriptors;
+use self::telemetry::Telemetry;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::printer::Printer;
-use crate::telemetry::{self, Telemetry};
 
 /// The flag that names the file of settings, and the variable that does.
 const FILE: &str = "config";

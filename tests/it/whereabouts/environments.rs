@@ -104,7 +104,7 @@ fn what_people_paste_is_understood_or_refused() {
     let (id, digest) = pushed.trim().split_once(" blake3:").unwrap();
     let deployed = team.succeeds(&["deployed", &digest.to_uppercase(), "--to", "eu"]).json();
     assert_eq!((&deployed["package_id"], &deployed["commit"]), (&json!(id), &json!("acme/web@4f1c2e9")));
-    let shortened = team.succeeds(&["deployed", &digest[..12], "--to", "us"]);
+    let shortened = team.succeeds(&["deployed", &digest[..12], "--to", "us", "--output", "text"]);
     assert!(shortened.remarks.contains("A package needs its whole digest"), "{}", shortened.remarks);
     assert!(push(&format!("{}-dirty", "a".repeat(40))).remarks.contains("only at the end of a subject"));
     assert!(push("acme/wbe@4f1c2e9").remarks.contains("No queue has the repository acme/wbe"));

@@ -5,8 +5,9 @@ use std::{env, fs};
 
 use clap::{Arg, Command};
 
+use super::command;
 use super::groups::GROUPS;
-use super::{GLOBAL, command};
+use crate::options::GLOBAL;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 

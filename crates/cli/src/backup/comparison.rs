@@ -4,8 +4,8 @@ use plimsoll_client::RetryPolicy;
 use plimsoll_client::wire::http::v1::BackupPoint;
 use serde_json::json;
 
-use crate::arguments::Global;
 use crate::failure::Failure;
+use crate::options::Global;
 use crate::printer::Printer;
 
 /// A node that does not answer is named. If none of them answers, that is a failure.

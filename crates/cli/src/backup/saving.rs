@@ -19,8 +19,8 @@ use super::lease::Lease;
 use super::pruning::{collect_garbage, remove_old_backups};
 use super::repository::{Lost, Repository, is_complete};
 use super::storage::{Location, Storage};
-use crate::arguments::Global;
 use crate::failure::Failure;
+use crate::options::Global;
 use crate::printer::Printer;
 use crate::serve::Signals;
 

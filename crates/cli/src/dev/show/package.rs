@@ -11,8 +11,8 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{Stage, TRACE, together};
-use crate::commands::package::{PushArguments, pull_package, push_folder};
 use crate::failure::Failure;
+use crate::packages::{PushArguments, pull_package, push_folder};
 use crate::printer::{Format, Printer};
 
 /// How many files the folder has.

@@ -9,11 +9,11 @@ use serde_json::json;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-use super::super::nodes::{SECRET, Site};
-use super::super::repository::{QUEUE, Repository, TEST_FILE};
 use super::{PATIENCE, Stage};
-use crate::commands::validation::short;
+use crate::dev::nodes::{SECRET, Site};
+use crate::dev::repository::{QUEUE, Repository, TEST_FILE};
 use crate::failure::Failure;
+use crate::printer::table::short;
 
 const TITLE: &str = "4. Validate a branch after each merge.";
 

@@ -8,14 +8,14 @@ use plimsoll_client::{Consistency, PostOptions, VersionPrecondition};
 use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
 
-use super::super::nodes::Site;
-use super::super::repository::{QUEUE, Repository};
 use super::validation::validate_head;
 use super::{ARTIFACT, PATIENCE, Stage, samples, together};
-use crate::commands::package::{PushArguments, push_folder};
-use crate::commands::whereabouts::text;
+use crate::dev::nodes::Site;
+use crate::dev::repository::{QUEUE, Repository};
 use crate::failure::Failure;
+use crate::packages::{PushArguments, push_folder};
 use crate::printer::{Format, Printer};
+use crate::whereabouts::text;
 
 const TITLE: &str = "5. Where is my change?";
 

@@ -1,0 +1,422 @@
+//! `plimsoll status`, `members`, `leave` and `forget`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use plimsoll_client::Client;
+use plimsoll_client::wire::http::v1::{ClusterMember, ClusterStatus, LedgerStatus};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::failure::Failure;
+use crate::printer::table::{NOTHING, table};
+use crate::printer::{Format, Lines, Printer};
+
+/// How often a status that is watched is asked for.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// With default settings, members report their state within this time. A more recent difference may be a write in flight.
+const TELLING: Duration = Duration::from_secs(5);
+
+/// How soon a node is asked again that may be waiting for a write.
+const TELLING_INTERVAL: Duration = Duration::from_millis(250);
+
+pub(crate) async fn status(client: &Client, is_watched: bool, printer: &mut Printer) -> Result<(), Failure> {
+    let mut differences = Differences::default();
+    loop {
+        match client.cluster().await {
+            Ok(status) => {
+                differences.note(&status);
+                if differences.are_open() && !is_watched && printer.format() == Format::Text {
+                    sleep(TELLING_INTERVAL).await;
+                    continue;
+                }
+                show(&status, &differences, is_watched, printer)?;
+            }
+            Err(error) if is_watched && error.is_transient() => {
+                printer.remark(format!("plimsoll: cannot reach the node at the moment ({error}); still trying"));
+            }
+            Err(error) => return Err(Failure::request("read the state of the cluster")(error)),
+        }
+        if !is_watched {
+            return Ok(());
+        }
+        sleep(WATCH_INTERVAL).await;
+    }
+}
+
+/// The members that have other data than the node that is asked.
+#[derive(Default)]
+struct Differences(BTreeMap<String, Difference>);
+
+struct Difference {
+    digest: Option<String>,
+    /// Since when the member has had this.
+    since: Instant,
+    /// Whether it had something else before: it gets on.
+    has_changed: bool,
+}
+
+impl Differences {
+    fn note(&mut self, status: &ClusterStatus) {
+        let differs = |member: &&ClusterMember| data(member, &status.digest) == "differs";
+        let differing = status.members.iter().filter(differs).map(|member| {
+            let digest = member.digest.clone();
+            let now = |has_changed| Difference { digest: digest.clone(), since: Instant::now(), has_changed };
+            let difference = match self.0.remove(&member.node_id) {
+                Some(before) if before.digest == digest => before,
+                before => now(before.is_some()),
+            };
+            (member.node_id.clone(), difference)
+        });
+        self.0 = differing.collect();
+    }
+
+    /// Whether it is not known yet if a member gets on.
+    fn are_open(&self) -> bool {
+        self.0.values().any(|difference| !difference.has_changed && difference.since.elapsed() < TELLING)
+    }
+
+    fn lasts(&self, member: &ClusterMember) -> bool {
+        self.0.get(&member.node_id).is_some_and(|difference| difference.since.elapsed() >= TELLING)
+    }
+}
+
+fn show(
+    status: &ClusterStatus,
+    differences: &Differences,
+    is_watched: bool,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    if is_watched {
+        printer.begin_screen()?;
+    }
+    printer.answer(status, || {
+        let ledger = status.ledger.as_ref().map(|ledger| format!("\n{}{}", ledger_line(ledger), github_line(ledger)));
+        let summary = summary(status, differences);
+        Lines::of(&format!("{}\n\n{summary}{}", status_table(status), ledger.unwrap_or_default()))
+    })?;
+    // Show each update at once.
+    printer.flush()
+}
+
+pub(crate) async fn members(client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    let status = client.cluster().await.map_err(Failure::request("list the members"))?;
+    printer.answer(&status, || Lines::of(&members_table(&status)))
+}
+
+/// Which of several nodes is the nearest is no way to choose one that leaves for good.
+pub(crate) async fn leave(client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    let mut urls = client.urls();
+    let (Some(url), None) = (urls.next(), urls.next()) else {
+        return Err(Failure::Config { detail: "one node leaves at a time: give only its URL, with --url".to_owned() });
+    };
+    client.leave().await.map_err(Failure::request("leave the cluster"))?;
+    printer.answer(&json!({"url": url, "left": true}), || {
+        format!(
+            "{url} has left the cluster for good. Stop it now. It can rejoin only as a new node, with an empty data directory"
+        )
+    })
+}
+
+pub(crate) async fn forget(client: &Client, node_id: &str, printer: &mut Printer) -> Result<(), Failure> {
+    client.forget(node_id).await.map_err(Failure::request(format!("remove {node_id:?}")))?;
+    printer.answer(&json!({"node_id": node_id, "forgotten": true}), || format!("removed {node_id}"))
+}
+
+fn members_table(status: &ClusterStatus) -> String {
+    let peer = status.peer.clone().unwrap_or_else(|| NOTHING.to_owned());
+    let here = [status.node_id.clone(), status.region.clone(), peer, "this node".to_owned(), status.state.clone()];
+    let member = |member: &ClusterMember| {
+        let ClusterMember { node_id, region, peer, http, state, .. } = member.clone();
+        [node_id, region, peer, http, state]
+    };
+    let header = ["node", "region", "peer", "http", "state"].map(str::to_owned);
+    table([header, here].into_iter().chain(status.members.iter().map(member)))
+}
+
+fn status_table(status: &ClusterStatus) -> String {
+    let header = ["node", "region", "state", "http", "version", "behind", "clock", "last seen", "data"];
+    let here = [
+        status.node_id.clone(),
+        status.region.clone(),
+        status.state.clone(),
+        "this node".to_owned(),
+        status.version.clone(),
+        NOTHING.to_owned(),
+        NOTHING.to_owned(),
+        NOTHING.to_owned(),
+        format!("{} facts", status.facts),
+    ];
+    let members = status.members.iter().map(|member| status_row(member, &status.digest));
+    table([header.map(str::to_owned), here].into_iter().chain(members))
+}
+
+fn status_row(member: &ClusterMember, digest: &str) -> [String; 9] {
+    let or_nothing = |text: Option<String>| text.unwrap_or_else(|| NOTHING.to_owned());
+    [
+        member.node_id.clone(),
+        member.region.clone(),
+        member.state.clone(),
+        member.http.clone(),
+        member.version.clone(),
+        behind(member),
+        or_nothing(member.clock_offset_ms.map(clock)),
+        or_nothing(member.last_seen.as_deref().map(to_the_second)),
+        data(member, digest).to_owned(),
+    ]
+}
+
+/// How much of a member is not here yet, and how long ago all of it was.
+fn behind(member: &ClusterMember) -> String {
+    let facts = member.lag_facts.map(|facts| format!("{facts} facts"));
+    let age = member.lag_ms.map(age);
+    let parts: Vec<String> = [facts, age].into_iter().flatten().collect();
+    if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
+}
+
+fn age(millis: u64) -> String {
+    match millis {
+        0..1_000 => format!("{millis} ms"),
+        1_000..60_000 => format!("{}.{} s", millis / 1_000, millis % 1_000 / 100),
+        60_000..3_600_000 => format!("{} min", millis / 60_000),
+        _ => format!("{} h", millis / 3_600_000),
+    }
+}
+
+/// How far a clock is ahead.
+fn clock(millis: i64) -> String {
+    if millis == 0 { "0 ms".to_owned() } else { format!("{millis:+} ms") }
+}
+
+/// A time without the part of a second, which says nothing about a node that was heard of at some time.
+fn to_the_second(time: &str) -> String {
+    time.get(..19).map_or_else(|| time.to_owned(), |whole| format!("{whole}Z"))
+}
+
+fn data(member: &ClusterMember, digest: &str) -> &'static str {
+    match &member.digest {
+        _ if is_gone(member) => NOTHING,
+        None => "unknown",
+        Some(told) if told == digest => "equal",
+        Some(_) => "differs",
+    }
+}
+
+fn is_gone(member: &ClusterMember) -> bool {
+    member.state == "gone"
+}
+
+/// How the ledger is, in a line.
+pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
+    let id = ledger.id.as_deref().unwrap_or(NOTHING);
+    let LedgerStatus { applied, leader, voters, .. } = ledger;
+    let voters = voters.len();
+    let led = leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+    match ledger.state.as_str() {
+        "none" => "no ledger yet, so no directives and packages: form one with `plimsoll ledger init`".to_owned(),
+        "ready" => format!("ledger {id}: {applied} events, {led}, {voters} voters"),
+        "forming" => {
+            format!("ledger {id}: this node or other voters are still joining it; {applied} events so far")
+        }
+        "no_majority" => {
+            format!(
+                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters} voters) can be reached"
+            )
+        }
+        "upgrade_needed" => format!("ledger {id}: it has events of a newer version; upgrade this node"),
+        "failed" => format!("ledger {id}: the disk of this node failed; check the log, and restart the node"),
+        "apart" => {
+            format!(
+                "ledger {id}: the state on this node differs from that of the other members, so the node does not serve it"
+            )
+        }
+        state => format!("ledger {id}: {state}"),
+    }
+}
+
+/// For whom GitHub is asked, where the ledger is in use.
+fn github_line(ledger: &LedgerStatus) -> String {
+    match (ledger.applied, ledger.github_tenants.join(", ")) {
+        (0, _) => String::new(),
+        (_, tenants) if tenants.is_empty() => {
+            "\nGitHub is not polled for pull requests: this node has no github_tokens".to_owned()
+        }
+        (_, tenants) => format!("\nGitHub is polled for pull requests of these tenants only: {tenants}"),
+    }
+}
+
+/// Whether all is well, in a line; what is not, in a line each.
+fn summary(status: &ClusterStatus, differences: &Differences) -> String {
+    let present: Vec<&ClusterMember> = status.members.iter().filter(|member| !is_gone(member)).collect();
+    let here = (status.state != "ready").then(|| format!("this node is {}", status.state));
+    let others = present.iter().filter_map(|member| what_is_wrong(member, status, differences));
+    let trouble = status.trouble.as_ref().map(|trouble| format!("this node: {trouble}"));
+    let wrong: Vec<String> = here.into_iter().chain(trouble).chain(others).collect();
+    let id = status.cluster_id.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
+    let size = match (present.len() + 1, &status.cluster) {
+        (_, None) => "a single node, started without --peer-listen".to_owned(),
+        (1, Some(cluster)) => format!("1 member of the cluster {cluster}{id}"),
+        (size, Some(cluster)) => format!("{size} members of the cluster {cluster}{id}"),
+    };
+    match (wrong.as_slice(), present.len()) {
+        ([], 0) => size,
+        ([], _) if !differences.0.is_empty() => format!("{size}, with changes in transit"),
+        ([], _) => format!("{size}, all equal"),
+        _ if status.state == "leaving" => {
+            format!("{size}; this node is leaving, or has left. Stop it when `plimsoll leave` has finished")
+        }
+        ([_], _) if status.state == "catching_up" => {
+            format!("{size}; this node has just started, and is downloading data from the others")
+        }
+        (wrong, _) => format!("{size}, with problems:\n  {}", wrong.join("\n  ")),
+    }
+}
+
+/// What is wrong with a member, by name; `None` if all is well.
+fn what_is_wrong(member: &ClusterMember, status: &ClusterStatus, differences: &Differences) -> Option<String> {
+    let presence = match member.state.as_str() {
+        "alive" if member.connected => None,
+        "alive" => Some("is not connected".to_owned()),
+        state => Some(format!("is {state}")),
+    };
+    let data = match data(member, &status.digest) {
+        "unknown" => Some("has not reported its data yet".to_owned()),
+        "differs" if differences.lasts(member) => Some("has different data".to_owned()),
+        _ => None,
+    };
+    let found: Vec<String> = [presence, data, member.trouble.clone()].into_iter().flatten().collect();
+    (!found.is_empty()).then(|| format!("{} in {} {}", member.node_id, member.region, found.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(node_id: &str) -> ClusterMember {
+        ClusterMember {
+            node_id: node_id.to_owned(),
+            region: "us".to_owned(),
+            state: "alive".to_owned(),
+            http: "us.example:7171".to_owned(),
+            peer: "us.example:7172".to_owned(),
+            version: "0.1.0".to_owned(),
+            connected: true,
+            lag_facts: Some(0),
+            lag_ms: Some(120),
+            clock_offset_ms: Some(-3),
+            last_seen: Some("2026-04-22T18:04:11.123456789+00:00".to_owned()),
+            facts: Some(7),
+            digest: Some("d".to_owned()),
+            trouble: None,
+        }
+    }
+
+    fn status(members: Vec<ClusterMember>) -> ClusterStatus {
+        ClusterStatus {
+            node_id: "n-1".to_owned(),
+            region: "eu".to_owned(),
+            state: "ready".to_owned(),
+            facts: 7,
+            digest: "d".to_owned(),
+            cluster: Some("c".to_owned()),
+            cluster_id: None,
+            trouble: None,
+            peer: Some("eu.example:7172".to_owned()),
+            version: "0.1.0".to_owned(),
+            ledger: None,
+            members,
+        }
+    }
+
+    #[test]
+    fn columns_are_as_wide_as_their_widest_cell() {
+        let rows = [["a", "größe", ""], ["long", "b", "c"]].map(|row| row.map(str::to_owned));
+        assert_eq!(table(rows), "a     größe\nlong  b      c");
+    }
+
+    #[test]
+    fn this_node_is_the_first_line_and_each_member_has_its_own() {
+        let unheard = ClusterMember {
+            state: "down".to_owned(),
+            connected: false,
+            lag_facts: None,
+            lag_ms: None,
+            clock_offset_ms: None,
+            last_seen: None,
+            digest: None,
+            ..member("n-3")
+        };
+        let expected = "\
+node  region  state  http             version  behind           clock  last seen             data
+n-1   eu      ready  this node        0.1.0    -                -      -                     7 facts
+n-2   us      alive  us.example:7171  0.1.0    0 facts, 120 ms  -3 ms  2026-04-22T18:04:11Z  equal
+n-3   us      down   us.example:7171  0.1.0    -                -      -                     unknown";
+        assert_eq!(status_table(&status(vec![member("n-2"), unheard])), expected);
+    }
+
+    #[test]
+    fn the_members_are_told_with_their_addresses() {
+        let expected = "\
+node  region  peer             http             state
+n-1   eu      eu.example:7172  this node        ready
+n-2   us      us.example:7172  us.example:7171  alive";
+        assert_eq!(members_table(&status(vec![member("n-2")])), expected);
+    }
+
+    #[test]
+    fn the_summary_says_whether_all_is_well() {
+        let gone = ClusterMember { state: "gone".to_owned(), connected: false, digest: None, ..member("n-4") };
+        let summary = |status: ClusterStatus| summary(&status, &Differences::default());
+        assert_eq!(summary(status(vec![member("n-2"), member("n-3"), gone])), "3 members of the cluster c, all equal");
+        let with_id = ClusterStatus { cluster_id: Some("00ff".to_owned()), ..status(Vec::new()) };
+        assert_eq!(summary(with_id), "1 member of the cluster c (00ff)");
+        let alone = ClusterStatus { cluster: None, peer: None, ..status(Vec::new()) };
+        assert_eq!(summary(alone), "a single node, started without --peer-listen");
+    }
+
+    #[test]
+    fn the_summary_says_what_is_wrong() {
+        let summary = |status: &ClusterStatus| summary(status, &Differences::default());
+        let wrong = |member: ClusterMember| summary(&status(vec![member])).lines().nth(1).unwrap().trim().to_owned();
+        let trouble = Some("no answer".to_owned());
+        let down = ClusterMember { state: "down".to_owned(), connected: false, trouble, ..member("n-2") };
+        assert_eq!(wrong(down), "n-2 in us is down; no answer");
+        assert_eq!(wrong(ClusterMember { connected: false, ..member("n-2") }), "n-2 in us is not connected");
+        assert_eq!(wrong(ClusterMember { digest: None, ..member("n-2") }), "n-2 in us has not reported its data yet");
+        let fenced = ClusterStatus { state: "clock_fenced".to_owned(), ..status(Vec::new()) };
+        assert!(summary(&fenced).ends_with("with problems:\n  this node is clock_fenced"));
+        let unheard = ClusterStatus { trouble: Some("nobody hears it".to_owned()), ..status(Vec::new()) };
+        assert!(summary(&unheard).ends_with("with problems:\n  this node: nobody hears it"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_data_are_wrong_once_they_stay() {
+        let told = |digest: &str| ClusterMember { digest: Some(digest.to_owned()), ..member("n-2") };
+        let mut differences = Differences::default();
+        let mut see = |digest| {
+            let status = status(vec![told(digest)]);
+            differences.note(&status);
+            summary(&status, &differences)
+        };
+        assert_eq!(see("e"), "2 members of the cluster c, with changes in transit");
+        sleep(TELLING / 2).await;
+        assert_eq!(see("f"), "2 members of the cluster c, with changes in transit", "it gets on");
+        sleep(TELLING).await;
+        assert!(see("f").ends_with("n-2 in us has different data"));
+        assert_eq!(see("d"), "2 members of the cluster c, all equal");
+    }
+
+    #[test]
+    fn a_clock_is_ahead_behind_or_neither() {
+        assert_eq!([3, 0, -3].map(clock), ["+3 ms", "0 ms", "-3 ms"]);
+    }
+
+    #[test]
+    fn an_age_is_told_in_the_unit_that_fits() {
+        assert_eq!(
+            [999, 1_000, 59_999, 60_000, 3_599_999, 7_200_000].map(age),
+            ["999 ms", "1.0 s", "59.9 s", "1 min", "59 min", "2 h"]
+        );
+    }
+}

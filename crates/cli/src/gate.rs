@@ -1,0 +1,61 @@
+//! Waits until a check passes: the gate of a deploy script.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::printer::Notices;
+
+/// The pause between two checks doubles from the first value to the second.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// How long the last check may run past the timeout.
+const LAST_CHECK_TIME: Duration = Duration::from_secs(5);
+
+/// The longest deadline that a queue can have.
+const TIMEOUT_MAX: Duration = Duration::from_hours(7 * 24);
+
+/// The result of one check.
+pub(crate) enum Gate<Value> {
+    Open(Value),
+    /// With the reason, for people.
+    Closed(String),
+}
+
+/// Repeats a check until the gate is open or the time is over, also through outages. It prints each new reason.
+pub(crate) async fn wait<Value>(
+    timeout: Duration,
+    notices: &Notices,
+    mut check: impl AsyncFnMut() -> Result<Gate<Value>, Failure>,
+) -> Result<Gate<Value>, Failure> {
+    let (deadline, mut pause, mut shown) = (Instant::now() + timeout, PAUSE_MIN, String::new());
+    loop {
+        let reason = match timeout_at(deadline + LAST_CHECK_TIME, check()).await {
+            Ok(Ok(Gate::Closed(reason))) => reason,
+            Ok(Err(failure)) if failure.exit() == Exit::Transient => failure.summary(),
+            Ok(open_or_failed) => return open_or_failed,
+            Err(_) => "no node with a quorum has responded".to_owned(),
+        };
+        if Instant::now() >= deadline {
+            return Ok(Gate::Closed(reason));
+        }
+        if reason != shown {
+            notices.remark(format!("waiting: {reason}"));
+            shown = reason;
+        }
+        sleep_until(deadline.min(Instant::now() + pause)).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+    }
+}
+
+/// Reads the `--timeout` of a wait.
+pub(crate) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let units = [('s', 1.0), ('m', 60.0), ('h', 3_600.0), ('d', 86_400.0)];
+    let with_unit = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)));
+    let (number, unit_s) = with_unit.unwrap_or((text, 1.0));
+    let time = number.parse().ok().and_then(|number: f64| Duration::try_from_secs_f64(number * unit_s).ok());
+    time.filter(|time| *time <= TIMEOUT_MAX).ok_or("must be a time of up to 7 days, such as 90, 90s, 30m or 2h")
+}

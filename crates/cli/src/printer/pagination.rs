@@ -1,0 +1,55 @@
+//! Prints lists that come in pages, for `--limit`, `--page` and `--all`.
+
+use plimsoll_client::PageQuery;
+use serde::Serialize;
+
+use super::table::table;
+use super::{Format, Lines, Printer};
+use crate::failure::Failure;
+use crate::options::PageArguments;
+
+/// How items are printed as text.
+pub(crate) enum Layout<Item, const COLUMNS: usize> {
+    /// One line each, as the pages arrive.
+    Lines(fn(&Item) -> String),
+    /// A table with this header, after the last page.
+    Table([&'static str; COLUMNS], fn(&Item) -> [String; COLUMNS]),
+}
+
+/// Prints one page, or all. `split` returns the items of a page and its `next`. JSON is the page, or with `--all` one item a line.
+pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS: usize>(
+    pages: &PageArguments,
+    fetch: impl AsyncFn(&PageQuery) -> Result<Page, Failure>,
+    split: fn(Page) -> (Vec<Item>, Option<String>),
+    layout: Layout<Item, COLUMNS>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut query = PageQuery { limit: pages.limit, page: pages.page.clone() };
+    let mut rows = Vec::new();
+    loop {
+        let page = fetch(&query).await?;
+        if printer.format() == Format::Json && !pages.all {
+            return printer.answer(&page, String::new);
+        }
+        let (items, next) = split(page);
+        for item in &items {
+            match layout {
+                Layout::Lines(line) => printer.answer(item, || line(item))?,
+                Layout::Table(_, row) if printer.format() == Format::Text => rows.push(row(item)),
+                Layout::Table(..) => printer.answer(item, String::new)?,
+            }
+        }
+        query.page = next;
+        if query.page.is_none() || !pages.all {
+            break;
+        }
+    }
+    if let (Layout::Table(header, _), Format::Text) = (layout, printer.format()) {
+        printer.answer(&(), || Lines::of(&table(std::iter::once(header.map(str::to_owned)).chain(rows))))?;
+    }
+    if let Some(next) = query.page {
+        printer.flush()?;
+        printer.remark(format!("More items follow: add --all, or --page {next}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,12 @@
+//! The commands of the projection plane.
+
+pub(crate) mod arguments;
+pub(crate) mod explain;
+pub(crate) mod export;
+pub(crate) mod import;
+pub(crate) mod mirror;
+pub(crate) mod post;
+pub(crate) mod read;
+#[cfg(test)]
+mod tests;
+pub(crate) mod watch;

@@ -1,0 +1,65 @@
+//! The arguments of `post`, `import` and `cursor`.
+
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+
+/// The arguments of `post`.
+#[derive(Debug, Args)]
+pub(crate) struct PostArguments {
+    /// A file with one transition as JSON, or - for standard input.
+    #[arg(value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    /// Post only if the artifact still has this version on the node.
+    #[arg(long, value_name = "VERSION", conflicts_with = "if_not_projected")]
+    pub(crate) if_match: Option<String>,
+    /// Post only if the node does not have the artifact yet.
+    #[arg(long)]
+    pub(crate) if_not_projected: bool,
+    /// Wait until this number of members has the transition on disk.
+    #[arg(long, value_name = "MEMBERS")]
+    pub(crate) ack: Option<NonZeroU32>,
+}
+
+/// The arguments of `import`.
+#[derive(Debug, Args)]
+pub(crate) struct ImportArguments {
+    /// A file of transitions as NDJSON, or - for standard input.
+    #[arg(value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    /// Save the progress in this file, and continue from there if it exists.
+    ///
+    /// It has to be the same node with the same API token; with several nodes, one of those that responded when the import began. The
+    /// lines that are already imported must not have changed. The file can have grown.
+    #[arg(long, value_name = "STATE_FILE")]
+    pub(crate) resume: Option<PathBuf>,
+    /// Write the rejected lines, and the lines that were held back, to this file.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) refused: Option<PathBuf>,
+}
+
+/// The arguments of `cursor`.
+#[derive(Debug, Args)]
+pub(crate) struct CursorArguments {
+    /// The artifact.
+    #[arg(value_name = "ARTIFACT_ID")]
+    pub(crate) artifact_id: String,
+    /// The longest time to wait for --if-none-match or --contains, up to 60 seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = wait)]
+    pub(crate) wait: Option<Duration>,
+    /// The version you have. The command prints "unchanged" if the artifact still has it.
+    #[arg(long, value_name = "VERSION")]
+    pub(crate) if_none_match: Option<String>,
+    /// Respond when this transition is visible on the node.
+    #[arg(long, value_name = "TRANSITION_ID")]
+    pub(crate) contains: Option<String>,
+}
+
+fn wait(text: &str) -> Result<Duration, String> {
+    match text.parse::<u64>() {
+        Ok(seconds @ 0..=60) => Ok(Duration::from_secs(seconds)),
+        _ => Err("must be a whole number of seconds, up to 60".to_owned()),
+    }
+}

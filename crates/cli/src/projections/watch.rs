@@ -1,0 +1,47 @@
+//! `plimsoll watch`.
+
+use plimsoll_client::{Cause, Client, Error};
+use serde_json::json;
+
+use crate::failure::Failure;
+use crate::printer::Printer;
+
+/// Prints each change until it is stopped, or the feed is refused. That another node is followed is printed among the changes, for there is
+/// a gap at that place, and their reader must not miss it.
+pub(crate) async fn watch(client: &Client, from: Option<String>, printer: &mut Printer) -> Result<(), Failure> {
+    let mut changes = client.changes(from);
+    loop {
+        match changes.next().await {
+            Ok(event) => {
+                let change = &event.change;
+                let value = json!({
+                    "position": event.position,
+                    "artifact_id": change.artifact_id,
+                    "committed_version": change.committed_version,
+                });
+                printer.answer(&value, || {
+                    let token = change.committed_version.as_deref().unwrap_or("retired");
+                    format!("{}  {}  {token}", event.position, change.artifact_id)
+                })?;
+                // The reader of a pipe needs the change at once.
+                printer.flush()?;
+            }
+            Err(error) if error.is_transient() => {
+                printer.remark(format!("plimsoll: cannot follow the changes at the moment ({error}); still trying"));
+            }
+            Err(error) => {
+                moved(error, printer)?;
+                printer.flush()?;
+            }
+        }
+    }
+}
+
+fn moved(error: Error, printer: &mut Printer) -> Result<(), Failure> {
+    let Cause::FeedMoved { from, to } = error.cause() else {
+        return Err(Failure::request("follow the changes")(error));
+    };
+    printer.answer(&json!({"moved": {"from": from.as_deref(), "to": to.as_ref()}}), || {
+        format!("moved to {to}: changes since the line before are missing; read the list again (plimsoll list --all)")
+    })
+}

@@ -1,0 +1,96 @@
+//! `plimsoll validation`.
+
+mod arguments;
+mod log;
+mod status;
+mod wait;
+mod worker;
+
+use plimsoll_client::wire::http::v1::{PostIngest, PutQueue, ValidationWhy};
+use plimsoll_client::{Client, Consistency, PageQuery};
+
+use self::arguments::QueueArgument;
+pub(crate) use self::arguments::ValidationCommand;
+use crate::failure::Failure;
+use crate::printer::{Lines, Printer, shell_word};
+
+/// How many queues an error message names.
+const SUGGESTIONS_MAX: u32 = 10;
+
+pub(crate) async fn run(client: &Client, command: &ValidationCommand, printer: &mut Printer) -> Result<(), Failure> {
+    match command {
+        ValidationCommand::Status { queue: Some(queue), consistency } => {
+            status::queue(client, queue, (*consistency).into(), printer).await
+        }
+        ValidationCommand::Status { queue: None, consistency } => {
+            status::all_queues(client, (*consistency).into(), printer).await
+        }
+        ValidationCommand::Why { queue, commit, consistency } => {
+            why(client, &queue.resolve(client).await?, commit.as_deref(), (*consistency).into(), printer).await
+        }
+        ValidationCommand::Requests { queue, pages, consistency } => {
+            status::requests(client, &queue.resolve(client).await?, pages, (*consistency).into(), printer).await
+        }
+        ValidationCommand::Log(arguments) => log::log(client, arguments, printer).await,
+        ValidationCommand::Wait(arguments) => wait::wait(client, arguments, printer).await,
+        ValidationCommand::Ingest { queue, force_full } => {
+            ingest(client, &queue.resolve(client).await?, &PostIngest { force_full: *force_full }, printer).await
+        }
+        ValidationCommand::Worker(arguments) => worker::run(client, arguments, printer).await,
+        ValidationCommand::Pause { queue } => put(client, queue, &PutQueue { paused: true }, printer).await,
+        ValidationCommand::Resume { queue } => put(client, queue, &PutQueue { paused: false }, printer).await,
+    }
+}
+
+impl QueueArgument {
+    /// The queue that was named, or else the tenant's only one.
+    async fn resolve(&self, client: &Client) -> Result<String, Failure> {
+        if let Some(queue) = &self.queue {
+            return Ok(queue.clone());
+        }
+        let query = PageQuery { limit: Some(SUGGESTIONS_MAX), page: None };
+        let page =
+            client.validation_queues(&query, Consistency::Local).await.map_err(Failure::request("list the queues"))?;
+        let names: Vec<String> = page.items.into_iter().map(|queue| queue.name).collect();
+        match &names[..] {
+            [] => Err(Failure::Missing { detail: NO_QUEUES.to_owned() }),
+            [only] => Ok(only.clone()),
+            _ => {
+                let more = if page.next.is_some() { ", and more" } else { "" };
+                Err(Failure::Config { detail: format!("name one of the queues: {}{more}", names.join(", ")) })
+            }
+        }
+    }
+}
+
+const NO_QUEUES: &str = "this tenant has no queues: add [[validation.queues]] to the configuration file of the nodes";
+
+async fn why(
+    client: &Client,
+    queue: &str,
+    commit: Option<&str>,
+    consistency: Consistency,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let why = client.validation_why(queue, commit, consistency).await;
+    let why = why.map_err(Failure::request(format!("explain {} of {queue:?}", commit.unwrap_or("the head"))))?;
+    printer.answer(&why, || std::iter::once(why.message.clone()).chain(log_hint(queue, &why)).collect::<Lines>())
+}
+
+/// The command that shows the log of a commit that is not green.
+fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
+    let request = why.request.as_ref().filter(|_| why.log.is_some() && why.reason != "green")?;
+    Some(format!("  See the log: plimsoll validation log {} --request {}", shell_word(queue), request.number))
+}
+
+async fn ingest(client: &Client, queue: &str, options: &PostIngest, printer: &mut Printer) -> Result<(), Failure> {
+    let ingested = client.ingest_head(queue, options).await;
+    let ingested = ingested.map_err(Failure::request(format!("ingest the head of {queue:?}")))?;
+    printer.answer(&ingested, || format!("{} {}", ingested.id, ingested.commit))
+}
+
+async fn put(client: &Client, queue: &str, put: &PutQueue, printer: &mut Printer) -> Result<(), Failure> {
+    let (verb, done) = if put.paused { ("pause", "paused") } else { ("resume", "resumed") };
+    let state = client.put_validation_queue(queue, put).await.map_err(Failure::request(format!("{verb} {queue:?}")))?;
+    printer.answer(&state, || format!("{done} {queue}"))
+}

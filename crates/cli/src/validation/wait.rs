@@ -1,0 +1,60 @@
+//! `plimsoll validation wait`: the gate of a deploy script.
+//!
+//! Every check needs a quorum. A node that is cut off could call a commit green that a force push has since removed from the branch.
+
+use plimsoll_client::wire::http::v1::{GreenCommit, ValidationWhy};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, Consistency};
+
+use super::arguments::WaitArguments;
+use crate::failure::Failure;
+use crate::gate::{self, Gate};
+use crate::printer::Printer;
+use crate::printer::table::short;
+
+pub(super) async fn wait(client: &Client, arguments: &WaitArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let mut queue = None;
+    match gate::wait(arguments.timeout, &printer.notices(), async || check(client, arguments, &mut queue).await).await?
+    {
+        Gate::Open(green) => printer.answer(&green, || green.commit.as_str()),
+        Gate::Closed(reason) => Err(Failure::NotGreen {
+            detail: format!("not green after {} s: {reason}", arguments.timeout.as_secs_f64()),
+        }),
+    }
+}
+
+/// `queue` keeps the name once it is resolved, so that a queue that is added meanwhile does not end the wait.
+async fn check(
+    client: &Client,
+    arguments: &WaitArguments,
+    queue: &mut Option<String>,
+) -> Result<Gate<GreenCommit>, Failure> {
+    let queue = match queue {
+        Some(queue) => queue,
+        None => queue.insert(arguments.queue.resolve(client).await?),
+    };
+    let commit = &arguments.until_green;
+    let failed = Failure::request(format!("check {commit} in {queue:?}"));
+    match client.validation_why(queue, Some(commit), Consistency::Latest).await {
+        Ok(why) => gate_of(why, arguments),
+        // Either the queue is unknown, or no commit begins with these digits yet.
+        Err(error) if error.kind() == Some(Kind::NotFound) => {
+            let state = client.validation_queue(queue, Consistency::Local).await.map_err(failed)?;
+            let cause = state.source_error.map(|error| format!(", which cannot be read: {error}")).unwrap_or_default();
+            Ok(Gate::Closed(format!("{commit} has not been seen on the branch{cause}.")))
+        }
+        Err(error) => Err(failed(error)),
+    }
+}
+
+fn gate_of(why: ValidationWhy, arguments: &WaitArguments) -> Result<Gate<GreenCommit>, Failure> {
+    // Its own build can still make it green, beside a newer red commit or after `ingest --force-full`.
+    let is_in_progress = why.request.is_some_and(|request| matches!(request.state.as_str(), "accepted" | "processing"));
+    let detail = match (why.green, why.red.filter(|_| !is_in_progress)) {
+        (Some(green), _) => return Ok(Gate::Open(green)),
+        (None, None) => return Ok(Gate::Closed(why.message)),
+        (None, Some(red)) if why.message.contains(short(&red)) => why.message,
+        (None, Some(red)) => format!("{} {} contains it and is red.", why.message, short(&red)),
+    };
+    if arguments.fail_on_red { Err(Failure::Red { detail }) } else { Ok(Gate::Closed(detail)) }
+}
