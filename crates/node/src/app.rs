@@ -17,7 +17,6 @@ use tokio::sync::watch;
 
 use crate::cluster::own_program::OwnProgram;
 use crate::directives::comparison_cache::ComparisonCache;
-use crate::directives::directive_cache::DirectiveCache;
 use crate::forges::github::GithubOptions;
 use crate::http::access::{Access, Caller, Scope};
 use crate::http::body_memory::BodyMemory;
@@ -83,7 +82,6 @@ pub(crate) struct Inner {
 pub(crate) struct RequestState {
     pub(crate) limits: ConcurrencyLimits,
     pub(crate) body_memory: BodyMemory,
-    pub(crate) directive_cache: DirectiveCache,
     pub(crate) comparison_cache: ComparisonCache,
     pub(crate) upload_leases: UploadLeases,
     pub(crate) upload_joins: UploadJoins,

@@ -2,5 +2,4 @@
 //! `plimsoll_domain::ledger::directives`.
 
 pub(crate) mod comparison_cache;
-pub(crate) mod directive_cache;
 pub(crate) mod routes;

@@ -21,7 +21,6 @@ pub(crate) mod middleware;
 pub(crate) mod page;
 pub(crate) mod probes;
 pub(crate) mod problems;
-mod rarely_polled;
 pub(crate) mod rate_limits;
 pub(crate) mod remote_server;
 pub(crate) mod response;

@@ -7,8 +7,7 @@ mod docs;
 mod openapi;
 
 use axum::Router;
-use axum::response::Response;
-use http::{HeaderMap, Method, Uri};
+use http::{Method, Uri};
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
@@ -91,15 +90,10 @@ pub(crate) fn with_console(routes: Router<App>, app: App, origins: &CorsOrigins)
 
 /// The router with the middleware around it.
 pub(crate) fn api(routes: Router<App>, app: App, origins: &CorsOrigins, seed: u64) -> Api {
-    let shortcuts = Shortcuts { resolve_alias, cached_read };
+    let shortcuts = Shortcuts { resolve_alias, cached_read: projections::routes::cursor::fast_path };
     Api::new(with_console(routes, app.clone(), origins), shortcuts, app, seed, cors::layer(origins))
 }
 
 fn resolve_alias(uri: &Uri) -> Result<Option<Uri>, ApiError> {
     Ok(artifact_in_query::resolve(uri)?.or_else(|| queue_in_path::resolve(uri)))
-}
-
-pub(crate) fn cached_read(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
-    projections::routes::cursor::fast_path(app, uri, headers)
-        .or_else(|| directives::routes::directive::fast_path(app, uri, headers))
 }

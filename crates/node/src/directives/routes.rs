@@ -1,7 +1,7 @@
 //! The routes of directives, their revisions, and their pull requests.
 
 mod comparison;
-pub(crate) mod directive;
+mod directive;
 mod pull_requests;
 mod revisions;
 mod tree;

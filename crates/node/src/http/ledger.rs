@@ -77,13 +77,6 @@ impl<'a> Reading<'a> {
         epochs(&self.ledger.ledger().tenant(&self.tenant))
     }
 
-    /// Reads what is here, where that can be done without a wait.
-    pub(crate) fn at_once(app: &'a App, caller: Caller) -> Option<Self> {
-        let ledger = app.ledger.as_ref()?;
-        let is_readable = ledger.check_readable().is_ok() && !ledger.reads_may_go_back();
-        is_readable.then(|| Self::of(ledger, caller, age_of(ledger)))
-    }
-
     pub(crate) fn of(ledger: &'a Consensus, Caller { tenant, has_token }: Caller, age: HeaderValue) -> Self {
         Self { ledger, tenant, has_token, age }
     }

@@ -18,7 +18,6 @@ use tokio::time;
 use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
 use super::probes;
-use super::rarely_polled::Rarely;
 use crate::app::{App, stopped};
 use crate::environment::{DateHeader, Listener, Stream};
 use crate::tasks::connections::{Connections, Slot};
@@ -77,14 +76,6 @@ async fn pause(error: &io::Error) {
     time::sleep(ACCEPT_RETRY).await;
 }
 
-/// Why a connection ends that has not ended by itself.
-enum End {
-    /// The node stops.
-    Stopping,
-    /// Nothing is heard of the client.
-    Lost,
-}
-
 impl Server {
     fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + 'static {
         let open = self.app.metrics.connection();
@@ -126,24 +117,15 @@ impl Server {
         async move {
             let _open = open;
             let mut connection = std::pin::pin!(connection);
-            let end = Rarely::new(async move {
-                tokio::select! {
-                    biased;
-                    () = stopped(&mut stopping) => End::Stopping,
-                    () = activity.lost() => End::Lost,
-                }
-            });
             // The connection comes first: what it has done is not lost to a deadline of the same moment.
             let served = tokio::select! {
                 biased;
                 served = connection.as_mut() => served,
-                end = end => match end {
-                    End::Lost => return,
-                    End::Stopping => {
-                        connection.as_mut().graceful_shutdown();
-                        connection.await
-                    }
-                },
+                () = stopped(&mut stopping) => {
+                    connection.as_mut().graceful_shutdown();
+                    connection.await
+                }
+                () = activity.lost() => return,
             };
             if let Err(error) = served {
                 tracing::debug!(%error, "a connection was interrupted");

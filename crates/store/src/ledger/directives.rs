@@ -7,7 +7,7 @@ use plimsoll_domain::ledger::directives::{
 use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Rows as _, Sequence, epochs};
 use plimsoll_wire::record::ledger::decode_row;
 
-use super::{AsOf, Ledger, LedgerError, layout};
+use super::{Ledger, LedgerError, layout};
 use crate::engine::{Direction, KeyRange, Table};
 
 /// Some directives, the one written last first.
@@ -44,13 +44,6 @@ impl Ledger {
             Some(Row::Directive(directive)) => Ok(Some(directive)),
             _ => Ok(None),
         }
-    }
-
-    /// A cache key for a directive that is read after this call: values derived from it are valid while this returns the same. `None`
-    /// while it changes. Works only on the writer's own `Ledger`.
-    #[must_use]
-    pub fn directive_as_of(&self, tenant: &TenantId, id: &DirectiveId) -> Option<AsOf> {
-        self.changes.as_of(&layout::row(tenant, &Key::Directive(id.clone())))
     }
 
     /// A revision of a directive.

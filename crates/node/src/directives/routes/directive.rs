@@ -15,19 +15,12 @@ use plimsoll_wire::http::v1::{
 use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
-use crate::directives::directive_cache::CachedDirective;
-use crate::http::access::Scope;
 use crate::http::error::ApiError;
-use crate::http::extract::{
-    MediaType, PLIMSOLL_CONSISTENCY, Query, check_media_type, expected_version, from_json, name_in_path, read_up_to,
-    segment_text,
-};
-use crate::http::ledger::{Reading, Writing, entity_tag, not_found, to_json};
+use crate::http::extract::{MediaType, Query, check_media_type, expected_version, from_json, name_in_path, read_up_to};
+use crate::http::ledger::{Reading, Writing, entity_tag, not_found};
 use crate::http::page::{self, List};
 use crate::http::problems::{OfLedgerRead, OfLedgerWrite};
 use crate::http::response::json;
-#[cfg(doc)]
-use crate::projections::routes::cursor;
 
 /// Any text of a directive fits, though JSON may have each byte as six.
 const BODY_BYTES_MAX: usize = 6 * GOAL_BYTES_MAX + (64 << 10);
@@ -112,52 +105,13 @@ pub(super) async fn get_directive(State(app): State<App>, request: Request) -> R
     let id = directive_in_path(&head.uri)?;
     Query::none(&head.uri)?;
     let found = active(reading.ledger.ledger(), &reading.tenant, &id).map_err(|error| reading.aged(error))?;
-    Ok(answer(&reading, whole(&reading, &found)?))
+    let whole = whole(reading.ledger.ledger(), &reading.tenant, &found)?;
+    Ok(([(header::ETAG, entity_tag(found.version))], reading.answer(&whole)).into_response())
 }
 
 /// The directive with its text.
-fn whole(reading: &Reading<'_>, directive: &directives::Directive) -> Result<CachedDirective, LedgerError> {
-    let goal = reading.ledger.ledger().text(&reading.tenant, &directive.goal)?.to_string();
-    let json = to_json(&Directive { summary: summary(directive), goal }).into();
-    Ok(CachedDirective { json, entity_tag: entity_tag(directive.version) })
-}
-
-fn answer(reading: &Reading<'_>, CachedDirective { json, entity_tag }: CachedDirective) -> Response {
-    let mut response = reading.answer_ready(json);
-    response.headers_mut().insert(header::ETAG, entity_tag);
-    response
-}
-
-/// The answer to the plainest request for a directive, without the router: as [`cursor::fast_path`] for a cursor.
-pub(crate) fn fast_path(app: &App, uri: &Uri, headers: &http::HeaderMap) -> Option<Response> {
-    let segment = uri.path().strip_prefix("/directives/")?;
-    // With one more segment it is another route.
-    let is_directive = !segment.contains('/');
-    if !is_directive || uri.query().is_some() || headers.contains_key(&PLIMSOLL_CONSISTENCY) {
-        return None;
-    }
-    let caller = app.access.authorize(headers, Scope::Read).ok()?;
-    let id = DirectiveId::parse(segment_text(segment)?.into_owned()).ok()?;
-    let reading = Reading::at_once(app, caller)?;
-    let cached = cached(app, &reading, &id)?;
-    app.rate_limits.check(&reading.caller()).ok()?;
-    Some(answer(&reading, cached))
-}
-
-/// Returns an active directive from the cache, or reads and caches it.
-fn cached(app: &App, reading: &Reading<'_>, id: &DirectiveId) -> Option<CachedDirective> {
-    let ledger = reading.ledger.ledger();
-    let as_of = ledger.directive_as_of(&reading.tenant, id);
-    let name = (reading.tenant.clone(), id.clone());
-    if let Some(cached) = as_of.and_then(|as_of| app.requests.directive_cache.get(&name, as_of)) {
-        return Some(cached);
-    }
-    let found = active(ledger, &reading.tenant, id).ok()?;
-    let cached = whole(reading, &found).ok()?;
-    if let Some(as_of) = as_of {
-        app.requests.directive_cache.keep(name, as_of, &cached);
-    }
-    Some(cached)
+fn whole(ledger: &Ledger, tenant: &TenantId, directive: &directives::Directive) -> Result<Directive, LedgerError> {
+    Ok(Directive { summary: summary(directive), goal: ledger.text(tenant, &directive.goal)?.to_string() })
 }
 
 /// Write a directive
