@@ -36,7 +36,7 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
         .merge(cluster::routes::router())
         .merge(probes::router())
         .split_for_parts();
-    openapi::strip_null_headers(&mut description);
+    openapi::tidy_parameters(&mut description);
     (routes, description)
 }
 

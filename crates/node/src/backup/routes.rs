@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, header};
@@ -27,7 +27,7 @@ use utoipa_axum::routes;
 use super::last_backup;
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, from_json, number, read_whole};
+use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};
 use crate::http::ledger::{ledger_of, not_found};
 use crate::http::problems::{OfBackup, OfBackupReport};
 use crate::http::response::json;
@@ -50,24 +50,42 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(post_backup_completed))
 }
 
-#[derive(utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct TenantAtPoint {
-    /// The `ledger` of the point. If the node has another one by now, the response is 410.
-    ledger: String,
-    /// The tenant.
-    tenant: String,
-    /// The tenant's `events` at the point.
-    up_to: u64,
+/// A caller with the scope `backup`.
+struct BackupReader;
+
+impl FromRequestParts<App> for BackupReader {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        app.access.authorize_backup(&head.headers).map(|_| Self)
+    }
+}
+
+parameters! {
+    struct TenantAtPoint in Query {
+        /// The `ledger` of the point. If the node has another one by now, the response is 410.
+        #[param(value_type = String)]
+        ledger: LedgerId = str::parse::<LedgerId>,
+        /// The tenant.
+        #[param(value_type = String)]
+        tenant: TenantId = TenantId::parse,
+        /// The tenant's `events` at the point.
+        up_to: u64 = number,
+    }
+}
+
+parameters! {
+    struct AfterCursor in Query {
+        /// 0, or the cursor of the previous page.
+        after: u64 = number,
+    }
 }
 
 /// Read the point that a backup goes up to
 ///
 /// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
 #[utoipa::path(get, path = "/backup", tag = "backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
-async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    begin(&app, &head, &[])?;
+async fn get_backup_point(State(app): State<App>, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
     if app.is_drill {
         let detail =
             "this node was restored for a drill: its backup would have old data, and be the one that a restore takes";
@@ -111,24 +129,30 @@ async fn get_backup_point(State(app): State<App>, head: Parts) -> Result<Respons
     }))
 }
 
+parameters! {
+    struct FactsAtPoint in Query {
+        /// The `position` of the point. If it is of another node, the response is 410.
+        #[param(value_type = String)]
+        position: Position = str::parse::<Position>,
+    }
+}
+
 /// Read a page of facts for a backup
 #[utoipa::path(
     get,
     path = "/backup/facts",
     tag = "backup",
-    params(
-        ("position" = String, Query, description = "The `position` of the point. If it is of another node, the response is 410."),
-        ("after" = u64, Query, description = "0, or the cursor of the previous page."),
-    ),
+    params(FactsAtPoint, AfterCursor),
     responses(
         (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
         OfBackup,
     ),
 )]
-async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let query = begin(&app, &head, &["position", "after"])?;
-    let (end, sequence): (Position, u64) =
-        (query.required_as("position", str::parse)?, query.required_as("after", number)?);
+async fn get_backup_facts(
+    State(app): State<App>,
+    _: BackupReader,
+    Query((FactsAtPoint { position: end }, AfterCursor { after: sequence })): Query<(FactsAtPoint, AfterCursor)>,
+) -> Result<Response, ApiError> {
     let page = app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true).await?;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(
@@ -144,16 +168,19 @@ async fn get_backup_facts(State(app): State<App>, head: Parts) -> Result<Respons
     get,
     path = "/backup/events",
     tag = "backup",
-    params(TenantAtPoint, ("after" = u64, Query, description = "0, or the cursor of the previous page.")),
+    params(TenantAtPoint, AfterCursor),
     responses(
         (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
         OfBackup,
     ),
 )]
-async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
-    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
-    let mut cursor = Sequence::new(query.required_as("after", number)?);
+async fn get_backup_events(
+    State(app): State<App>,
+    _: BackupReader,
+    Query((point, AfterCursor { after })): Query<(TenantAtPoint, AfterCursor)>,
+) -> Result<Response, ApiError> {
+    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, point)?;
+    let mut cursor = Sequence::new(after);
     let mut entries = Vec::new();
     for event in ledger.events(&tenant, cursor, (PAGE_ITEMS, PAGE_BYTES), |event| event.sequence <= up_to)?.events {
         let text = event.text_apart();
@@ -171,6 +198,14 @@ async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Respon
     Ok(page_of(cursor.number(), entries.iter().map(encode_entry)))
 }
 
+parameters! {
+    struct AfterDigest in Query {
+        /// The last digest of the previous page.
+        #[param(value_type = Option<String>)]
+        after: Option<Digest> = str::parse::<Digest>,
+    }
+}
+
 /// List the contents of a tenant's files for a backup
 ///
 /// If any content was dropped since the point, the response is 410: read a new point.
@@ -178,19 +213,34 @@ async fn get_backup_events(State(app): State<App>, head: Parts) -> Result<Respon
     get,
     path = "/backup/files",
     tag = "backup",
-    params(TenantAtPoint, ("after" = Option<String>, Query, description = "The last digest of the previous page.")),
+    params(TenantAtPoint, AfterDigest),
     responses((status = 200, description = "A page of the list.", body = BackupFileList), OfBackup),
 )]
-async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let query = begin(&app, &head, &["ledger", "tenant", "up_to", "after"])?;
-    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, &query)?;
-    let after: Option<Digest> = query.parsed("after", str::parse)?;
+async fn list_backup_files(
+    State(app): State<App>,
+    _: BackupReader,
+    Query((point, AfterDigest { after })): Query<(TenantAtPoint, AfterDigest)>,
+) -> Result<Response, ApiError> {
+    let (ledger, tenant, up_to) = tenant_at_point(ledger_of(&app)?, point)?;
     let blobs = ledger.blobs(&tenant, after.as_ref(), PAGE_ITEMS)?;
     if ledger.stored(&tenant)?.dropped_by > up_to {
         return Err(files_dropped());
     }
     let items = blobs.iter().map(|blob| BackupFile { digest: blob.digest.to_string(), size: blob.size }).collect();
     Ok(json(&BackupFileList { items }))
+}
+
+parameters! {
+    struct Piece in Query {
+        /// The tenant.
+        #[param(value_type = String)]
+        tenant: TenantId = TenantId::parse,
+        /// The content.
+        #[param(value_type = String)]
+        digest: Digest = str::parse::<Digest>,
+        /// Where the piece begins.
+        offset: u64 = number,
+    }
 }
 
 /// Read a piece of a file for a backup
@@ -200,21 +250,15 @@ async fn list_backup_files(State(app): State<App>, head: Parts) -> Result<Respon
     get,
     path = "/backup/piece",
     tag = "backup",
-    params(
-        ("tenant" = String, Query, description = "The tenant."),
-        ("digest" = String, Query, description = "The content."),
-        ("offset" = u64, Query, description = "Where the piece begins."),
-    ),
+    params(Piece),
     responses((status = 200, description = "4 MiB, or the rest.", body = String, content_type = "application/octet-stream"), OfBackup),
 )]
-async fn get_backup_piece(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let query = begin(&app, &head, &["tenant", "digest", "offset"])?;
-    let (tenant, offset): (_, u64) =
-        (query.required_as("tenant", TenantId::parse)?, query.required_as("offset", number)?);
-    let blob = ledger_of(&app)?
-        .ledger()
-        .blob(&tenant, &query.required_as("digest", str::parse)?)?
-        .ok_or_else(files_dropped)?;
+async fn get_backup_piece(
+    State(app): State<App>,
+    _: BackupReader,
+    Query(Piece { tenant, digest, offset }): Query<Piece>,
+) -> Result<Response, ApiError> {
+    let blob = ledger_of(&app)?.ledger().blob(&tenant, &digest)?.ok_or_else(files_dropped)?;
     if offset >= blob.size {
         return Err(not_found("offset"));
     }
@@ -237,8 +281,13 @@ async fn get_backup_piece(State(app): State<App>, head: Parts) -> Result<Respons
     request_body = BackupCompleted,
     responses((status = 204, description = "It is noted."), OfBackupReport),
 )]
-async fn post_backup_completed(State(app): State<App>, head: Parts, body: Body) -> Result<StatusCode, ApiError> {
-    begin(&app, &head, &[])?;
+async fn post_backup_completed(
+    State(app): State<App>,
+    _: BackupReader,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<StatusCode, ApiError> {
     let room = app.requests.body_memory.of_tenant(&app.access.authenticate(&head.headers)?.tenant);
     let BackupCompleted { time } = from_json(&read_whole(room, &head.headers, body).await?)?;
     let time = UnixNanos::from_rfc3339(&time).ok_or_else(|| invalid("time", "must be the time of a point"))?;
@@ -246,23 +295,11 @@ async fn post_backup_completed(State(app): State<App>, head: Parts, body: Body) 
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn begin<'a>(app: &App, head: &'a Parts, known: &[&'static str]) -> Result<Query<'a>, ApiError> {
-    app.access.authorize_backup(&head.headers)?;
-    Query::parse(&head.uri, known)
-}
-
-fn tenant_at_point<'a>(
-    consensus: &'a Consensus,
-    query: &Query<'_>,
-) -> Result<(&'a Ledger, TenantId, Sequence), ApiError> {
-    if consensus.id() != Some(query.required_as("ledger", str::parse::<LedgerId>)?) {
+fn tenant_at_point(consensus: &Consensus, point: TenantAtPoint) -> Result<(&Ledger, TenantId, Sequence), ApiError> {
+    if consensus.id() != Some(point.ledger) {
         return Err(ApiError::new(Kind::PositionGone, "the ledger was replaced while the backup was read"));
     }
-    Ok((
-        consensus.ledger(),
-        query.required_as("tenant", TenantId::parse)?,
-        Sequence::new(query.required_as("up_to", number)?),
-    ))
+    Ok((consensus.ledger(), point.tenant, Sequence::new(point.up_to)))
 }
 
 /// Returns when no deleted package has files left. They may be secrets, or too large for the backup.

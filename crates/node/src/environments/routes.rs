@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use http::{StatusCode, Uri, header};
+use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::ledger::environments::{
     Command, Deployment, Environment, EnvironmentName, EnvironmentUrl, Event, Target,
 };
@@ -19,34 +19,21 @@ use utoipa_axum::routes;
 
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, expected_version, name_in_path};
-use crate::http::ledger::{Reading, Writing, entity_tag, to_json};
-use crate::http::page::{self, List};
+use crate::http::extract::{NoQuery, Query, expected_version, parameters};
+use crate::http::ledger::{Writing, entity_tag, to_json};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::{OfEnvironmentWrite, OfLedgerRead};
 use crate::http::response::json;
-use crate::http::tagged_reads::{PageParameters, ReadHeaders, tagged, with_tag};
+use crate::http::tagged_reads::TaggedReading;
 
 const ENVIRONMENT: &str = "environment";
 
-#[derive(utoipa::IntoParams)]
-#[into_params(parameter_in = Path)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct NameParameter {
-    /// The name of the environment, percent-encoded.
-    #[param(example = "eu-production", min_length = 1, max_length = 128)]
-    name: String,
-}
-
-#[derive(utoipa::IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct WriteHeaders {
-    /// The version that the environment must have, in double quotes, or `*` for any.
-    #[param(rename = "If-Match")]
-    version: Option<String>,
-    /// Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing.
-    #[param(rename = "Idempotency-Key", min_length = 1, max_length = 128)]
-    key: Option<String>,
+parameters! {
+    struct EnvironmentPath in Path {
+        /// The name of the environment, percent-encoded.
+        #[param(value_type = String, example = "eu-production", min_length = 1, max_length = 128)]
+        name: EnvironmentName = EnvironmentName::parse,
+    }
 }
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -61,23 +48,21 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     get,
     path = "/environments",
     tag = "environments",
-    params(PageParameters, ReadHeaders),
+    params(Paging, TaggedReading),
     responses(
         (status = 200, description = "A page of the list.", body = v1::EnvironmentPage),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-async fn list_environments(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let limit = page::limit(&query)?;
-    let after = page::page(&query, List::Environments, |name| EnvironmentName::parse(name).ok())?;
+async fn list_environments(reading: TaggedReading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
+    let limit = paging.limit();
+    let after = paging.after(List::Environments, |name| EnvironmentName::parse(name).ok())?;
     let found = reading.ledger.ledger().environments(&reading.tenant, after.as_ref(), limit + 1)?;
     let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
     let epochs = reading.epochs()?;
     let items = found.iter().take(limit).map(|environment| shown(environment, &epochs)).collect();
-    tagged(&reading, &head, &v1::EnvironmentPage { items, next })
+    reading.tagged(&v1::EnvironmentPage { items, next })
 }
 
 /// Read an environment
@@ -87,21 +72,22 @@ async fn list_environments(State(app): State<App>, head: Parts) -> Result<Respon
     get,
     path = "/environments/{name}",
     tag = "environments",
-    params(NameParameter, ReadHeaders),
+    params(EnvironmentPath, TaggedReading),
     responses(
         (status = 200, description = "The environment.", body = v1::Environment),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-async fn get_environment(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let name = environment_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+async fn get_environment(
+    reading: TaggedReading,
+    EnvironmentPath { name }: EnvironmentPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let environment = reading.ledger.ledger().environment(&reading.tenant, &name)?;
     let environment = environment.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
     let shown = shown(&environment, &reading.epochs()?);
-    with_tag(&reading, &head, &shown.current.version.to_string(), to_json(&shown))
+    reading.with_tag(&shown.current.version.to_string(), to_json(&shown))
 }
 
 /// List the deployments of an environment
@@ -111,18 +97,20 @@ async fn get_environment(State(app): State<App>, head: Parts) -> Result<Response
     get,
     path = "/environments/{name}/history",
     tag = "environments",
-    params(NameParameter, PageParameters, ReadHeaders),
+    params(EnvironmentPath, Paging, TaggedReading),
     responses(
         (status = 200, description = "A page of the list.", body = v1::DeploymentPage),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-async fn list_deployments(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let (name, query) = (environment_in_path(&head.uri)?, Query::parse(&head.uri, &["limit", "page"])?);
-    let limit = page::limit(&query)?;
-    let before = page::event(&query, List::Deployments, &reading.epochs()?)?;
+async fn list_deployments(
+    reading: TaggedReading,
+    EnvironmentPath { name }: EnvironmentPath,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let limit = paging.limit();
+    let before = paging.after_event(List::Deployments, &reading.epochs()?)?;
     let found = reading.ledger.ledger().deployments(&reading.tenant, &name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     if found.is_empty() && before.is_none() {
@@ -131,7 +119,7 @@ async fn list_deployments(State(app): State<App>, head: Parts) -> Result<Respons
     let epochs = reading.epochs()?;
     let next = (found.len() > limit).then(|| page::encode_event(List::Deployments, found[limit - 1].sequence, &epochs));
     let items = found.iter().take(limit).map(|one| deployment(one, &epochs)).collect();
-    tagged(&reading, &head, &v1::DeploymentPage { items, next })
+    reading.tagged(&v1::DeploymentPage { items, next })
 }
 
 /// Report what runs in an environment
@@ -142,7 +130,11 @@ async fn list_deployments(State(app): State<App>, head: Parts) -> Result<Respons
     put,
     path = "/environments/{name}",
     tag = "environments",
-    params(NameParameter, WriteHeaders),
+    params(
+        EnvironmentPath,
+        ("If-Match" = Option<String>, Header, description = "The version that the environment must have, in double quotes, or `*` for any."),
+        Writing,
+    ),
     request_body = v1::PutEnvironment,
     responses(
         (status = 200, description = "The environment.", body = v1::Environment, headers(
@@ -151,10 +143,15 @@ async fn list_deployments(State(app): State<App>, head: Parts) -> Result<Respons
         OfEnvironmentWrite,
     ),
 )]
-async fn put_environment(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let (name, expected) = (environment_in_path(&head.uri)?, expected_version(&head.headers)?);
-    Query::none(&head.uri)?;
+async fn put_environment(
+    State(app): State<App>,
+    mut writing: Writing,
+    EnvironmentPath { name }: EnvironmentPath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let expected = expected_version(&head.headers)?;
     let put: v1::PutEnvironment = writing.receive_json(&app, &head, body).await?;
     check_new_name(&writing, &name)?;
     let url = put.url.as_deref().map(url).transpose()?;
@@ -172,23 +169,26 @@ async fn put_environment(State(app): State<App>, head: Parts, body: Body) -> Res
     delete,
     path = "/environments/{name}",
     tag = "environments",
-    params(NameParameter, WriteHeaders),
+    params(
+        EnvironmentPath,
+        ("If-Match" = Option<String>, Header, description = "The version that the environment must have, in double quotes, or `*` for any."),
+        Writing,
+    ),
     responses((status = 204, description = "The environment is deleted."), OfEnvironmentWrite),
 )]
-async fn delete_environment(State(app): State<App>, head: Parts) -> Result<StatusCode, ApiError> {
-    let writing = Writing::begin(&app, &head.headers)?;
-    let (name, expected) = (environment_in_path(&head.uri)?, expected_version(&head.headers)?);
-    Query::none(&head.uri)?;
+async fn delete_environment(
+    writing: Writing,
+    EnvironmentPath { name }: EnvironmentPath,
+    _: NoQuery,
+    headers: HeaderMap,
+) -> Result<StatusCode, ApiError> {
+    let expected = expected_version(&headers)?;
     writing.submit(Command::Delete { name, expected }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn environment_in_path(uri: &Uri) -> Result<EnvironmentName, ApiError> {
-    name_in_path(uri, "/environments/", "name", EnvironmentName::parse)
-}
-
 /// A stray space would make a second environment that looks like the first. One that is stored under such a name stays reachable.
-fn check_new_name(writing: &Writing<'_>, name: &EnvironmentName) -> Result<(), ApiError> {
+fn check_new_name(writing: &Writing, name: &EnvironmentName) -> Result<(), ApiError> {
     let is_blank = |letter: char| letter.is_whitespace() || matches!(letter, '\u{200b}' | '\u{2060}' | '\u{feff}');
     if name.as_str() != name.as_str().trim_matches(is_blank)
         && writing.ledger.ledger().environment(&writing.tenant, name)?.is_none()
@@ -207,7 +207,7 @@ fn url(text: &str) -> Result<EnvironmentUrl, ApiError> {
     EnvironmentUrl::parse(text).map_err(|rule| invalid("url", rule))
 }
 
-async fn target(writing: &Writing<'_>, put: v1::PutEnvironment) -> Result<Target, ApiError> {
+async fn target(writing: &Writing, put: v1::PutEnvironment) -> Result<Target, ApiError> {
     match (put.package_id, put.manifest_digest, put.commit) {
         (Some(id), None, None) => Ok(Target::Package(id.parse().map_err(|rule| invalid("package_id", rule))?)),
         (None, Some(digest), None) => {
@@ -231,14 +231,14 @@ async fn target(writing: &Writing<'_>, put: v1::PutEnvironment) -> Result<Target
     }
 }
 
-async fn package_with(writing: &Writing<'_>, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {
+async fn package_with(writing: &Writing, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {
     // The package may have been pushed a moment ago in another region.
     writing.ledger.catch_up_with_latest().await?;
     Ok(writing.ledger.ledger().package_by_manifest(&writing.tenant, manifest)?)
 }
 
 /// The environment as an event has left it, so that a retry gets the first answer.
-fn deployed_by(writing: &Writing<'_>, event: Sequence) -> Result<Environment, LedgerError> {
+fn deployed_by(writing: &Writing, event: Sequence) -> Result<Environment, LedgerError> {
     let (ledger, tenant) = (writing.ledger.ledger(), &writing.tenant);
     match ledger.event(tenant, event)?.map(|event| event.event()).transpose()?.map(|event| event.body) {
         Some(EventBody::Environments(Event::Deployed(environment))) => Ok(*environment),

@@ -2,19 +2,23 @@
 
 mod accept;
 mod body;
+mod callers;
 mod condition;
 mod json;
-mod query;
+mod parameters;
+mod percent;
 mod request_preferences;
 
 pub(crate) use accept::accepted;
 pub(crate) use body::{
     MediaType, announced_bytes, check_media_type, read_optional, read_up_to, read_whole, unreadable,
 };
+pub(crate) use callers::{Operator, ProjectionReader, TenantReader};
 pub(crate) use condition::{expectation, expected_version, matches_none};
 pub(crate) use json::{from_json, submission};
-pub(crate) use query::{Query, artifact_in_path, name_in_path, number, segment_in_path, segment_text, time};
+pub(crate) use parameters::{NoQuery, Parameters, Query, Texts, any_text, number, parameters, path, time};
+pub(crate) use percent::segment_text;
 pub(crate) use request_preferences::{
-    IDEMPOTENCY_KEY, PLIMSOLL_CONSISTENCY, PREFER, Wait, acknowledgements, command_id, command_id_text, keeps_order,
-    preferred_wait, wants_latest,
+    IDEMPOTENCY_KEY, PREFER, Wait, acknowledgements, command_id, command_id_text, keeps_order, preferred_wait,
+    wants_latest,
 };

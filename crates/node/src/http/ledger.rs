@@ -13,6 +13,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -22,6 +23,9 @@ use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epoc
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
+use utoipa::IntoParams;
+use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+use utoipa::openapi::{ObjectBuilder, Required, Type};
 
 use super::access::{Caller, Scope};
 use super::body_memory::BodyReservation;
@@ -55,17 +59,32 @@ pub(crate) fn age_of(ledger: &Consensus) -> HeaderValue {
 }
 
 /// A tenant's request to read.
-pub(crate) struct Reading<'a> {
-    pub(crate) ledger: &'a Consensus,
+pub(crate) struct Reading {
+    pub(crate) ledger: Consensus,
     pub(crate) tenant: TenantId,
     pub(crate) has_token: bool,
     /// The staleness header of the response.
     pub(crate) age: HeaderValue,
 }
 
-impl<'a> Reading<'a> {
+impl FromRequestParts<App> for Reading {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        Self::begin(app, &head.headers).await
+    }
+}
+
+impl IntoParams for Reading {
+    fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let meaning = "`latest` includes the latest changes of all nodes. Without it, the newest ones can be missing.";
+        vec![optional_header("Plimsoll-Consistency", meaning, ObjectBuilder::new())]
+    }
+}
+
+impl Reading {
     /// Waits for the latest, where the client asks for that, or where this node may have shown more than it has now.
-    pub(crate) async fn begin(app: &'a App, headers: &HeaderMap) -> Result<Self, ApiError> {
+    pub(crate) async fn begin(app: &App, headers: &HeaderMap) -> Result<Self, ApiError> {
         let caller = app.authorize(headers, Scope::Read)?;
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
         let has_caught_up = ledger.prepare_read(wants_latest).await?;
@@ -77,8 +96,8 @@ impl<'a> Reading<'a> {
         epochs(&self.ledger.ledger().tenant(&self.tenant))
     }
 
-    pub(crate) fn of(ledger: &'a Consensus, Caller { tenant, has_token }: Caller, age: HeaderValue) -> Self {
-        Self { ledger, tenant, has_token, age }
+    pub(crate) fn of(ledger: &Consensus, Caller { tenant, has_token }: Caller, age: HeaderValue) -> Self {
+        Self { ledger: ledger.clone(), tenant, has_token, age }
     }
 
     pub(crate) fn caller(&self) -> Caller {
@@ -119,8 +138,8 @@ pub(crate) fn to_json(body: &impl serde::Serialize) -> Vec<u8> {
 }
 
 /// An authorized request to write.
-pub(crate) struct Writing<'a> {
-    pub(crate) ledger: &'a Consensus,
+pub(crate) struct Writing {
+    pub(crate) ledger: Consensus,
     pub(crate) tenant: TenantId,
     pub(crate) actor: Actor,
     pub(crate) id: CommandId,
@@ -128,17 +147,43 @@ pub(crate) struct Writing<'a> {
     pub(crate) permit: Option<Permit>,
 }
 
-impl<'a> Writing<'a> {
-    pub(crate) fn begin(app: &'a App, headers: &HeaderMap) -> Result<Self, ApiError> {
-        Self::begin_with(app, headers, Scope::Write)
-    }
+impl FromRequestParts<App> for Writing {
+    type Rejection = ApiError;
 
-    pub(crate) fn begin_with(app: &'a App, headers: &HeaderMap, scope: Scope) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        Self::begin(app, &head.headers, Scope::Write)
+    }
+}
+
+impl IntoParams for Writing {
+    fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let meaning = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing.";
+        vec![optional_header(
+            "Idempotency-Key",
+            meaning,
+            ObjectBuilder::new().min_length(Some(1)).max_length(Some(128)),
+        )]
+    }
+}
+
+/// A write that needs the scope `admin`.
+pub(crate) struct AdminWriting(pub(crate) Writing);
+
+impl FromRequestParts<App> for AdminWriting {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        Writing::begin(app, &head.headers, Scope::Admin).map(Self)
+    }
+}
+
+impl Writing {
+    fn begin(app: &App, headers: &HeaderMap, scope: Scope) -> Result<Self, ApiError> {
         let (tenant, actor) = app.identify(headers, scope)?;
         let ledger = ledger_of(app)?;
         let id = command_id(headers)?.unwrap_or_else(|| ledger.draw_command_id());
         let permit = Some(app.requests.limits.ledger_writes.acquire_for(&tenant)?);
-        Ok(Self { ledger, tenant, actor, id, permit })
+        Ok(Self { ledger: ledger.clone(), tenant, actor, id, permit })
     }
 
     /// Reads a body, and takes its memory from the tenant's part. The permit is released meanwhile, so that slow clients do not block other
@@ -198,6 +243,12 @@ impl<'a> Writing<'a> {
         let body = body.into();
         self.ledger.submit(Command { tenant: self.tenant.clone(), actor: self.actor.clone(), id, body }).await
     }
+}
+
+/// Describes a header of text.
+pub(crate) fn optional_header(name: &str, meaning: &str, schema: ObjectBuilder) -> Parameter {
+    let header = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Header).required(Required::False);
+    header.description(Some(meaning)).schema(Some(schema.schema_type(Type::String))).build()
 }
 
 /// The entity tag of a version.

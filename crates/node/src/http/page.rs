@@ -5,7 +5,7 @@ use plimsoll_domain::ledger::{Epochs, Sequence};
 use plimsoll_wire::problem::Kind;
 
 use super::error::ApiError;
-use super::extract::Query;
+use super::extract::{any_text, parameters};
 
 const LIMIT_DEFAULT: usize = 100;
 
@@ -51,25 +51,69 @@ impl List {
 }
 
 /// How many items a page may hold.
-pub(crate) fn limit(query: &Query<'_>) -> Result<usize, ApiError> {
-    let Some(text) = query.get("limit") else { return Ok(LIMIT_DEFAULT) };
-    let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
-    match digits.and_then(|digits| digits.parse().ok()) {
-        Some(limit @ 1..=LIMIT_MAX) => Ok(limit),
-        _ => Err(ApiError::bad_request("limit", format_args!("must be 1 to {LIMIT_MAX}"))),
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Limit(usize);
+
+impl Limit {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
+        match digits.and_then(|digits| digits.parse().ok()) {
+            Some(limit @ 1..=LIMIT_MAX) => Ok(Self(limit)),
+            _ => Err(format!("must be 1 to {LIMIT_MAX}")),
+        }
+    }
+
+    pub(crate) fn or_default(limit: Option<Self>) -> usize {
+        limit.map_or(LIMIT_DEFAULT, |Self(limit)| limit)
     }
 }
 
-/// The item before the page that is asked for, as `parse` reads its name.
-pub(crate) fn page<Key>(
-    query: &Query<'_>,
-    list: List,
-    parse: impl FnOnce(&str) -> Option<Key>,
-) -> Result<Option<Key>, ApiError> {
-    let Some(text) = query.get("page") else { return Ok(None) };
-    match decode(list, text).and_then(|name| parse(&name)) {
-        Some(key) => Ok(Some(key)),
-        None => Err(ApiError::bad_request("page", "must be the `next` of the page before, of the same list")),
+parameters! {
+    pub(crate) struct Paging in Query {
+        /// The maximum number of items. The default is 100.
+        #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
+        limit: Option<Limit> = Limit::parse,
+        /// The `next` of the previous page.
+        page: Option<String> = any_text,
+    }
+}
+
+impl Paging {
+    pub(crate) fn limit(&self) -> usize {
+        Limit::or_default(self.limit)
+    }
+
+    /// The item before the page that is asked for, as `parse` reads its name.
+    pub(crate) fn after<Key>(
+        &self,
+        list: List,
+        parse: impl FnOnce(&str) -> Option<Key>,
+    ) -> Result<Option<Key>, ApiError> {
+        let Some(text) = &self.page else { return Ok(None) };
+        match decode(list, text).and_then(|name| parse(&name)) {
+            Some(key) => Ok(Some(key)),
+            None => Err(ApiError::bad_request("page", "must be the `next` of the page before, of the same list")),
+        }
+    }
+
+    /// The same in a list that goes by events. After a restore, the number of a lost event is that of another one.
+    pub(crate) fn after_event(&self, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
+        let number = self.after_number(list, |number| epochs.floor_at(Sequence::new(number)))?;
+        Ok(number.map(Sequence::new))
+    }
+
+    /// The same in a list whose numbers a restore gives out again. `floor_of` tells the epoch in which a number is valid.
+    pub(crate) fn after_number(&self, list: List, floor_of: impl Fn(u64) -> u64) -> Result<Option<u64>, ApiError> {
+        let parse = |name: &str| {
+            let (number, floor) = name.split_once(' ').unwrap_or((name, "0"));
+            Some((number.parse().ok()?, floor.parse::<u64>().ok()?))
+        };
+        match self.after(list, parse)? {
+            Some((number, floor)) if floor != floor_of(number) => {
+                Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
+            }
+            page => Ok(page.map(|(number, _)| number)),
+        }
     }
 }
 
@@ -80,29 +124,9 @@ pub(crate) fn encode(list: List, name: &str) -> String {
     std::iter::once(list.letter()).chain(digits).collect()
 }
 
-/// Like [`page`], in a list that goes by events. After a restore, the number of a lost event is that of another one.
-pub(crate) fn event(query: &Query<'_>, list: List, epochs: &Epochs) -> Result<Option<Sequence>, ApiError> {
-    let number = numbered(query, list, |number| epochs.floor_at(Sequence::new(number)))?;
-    Ok(number.map(Sequence::new))
-}
-
 /// The page after the item of this event.
 pub(crate) fn encode_event(list: List, event: Sequence, epochs: &Epochs) -> String {
     encode_numbered(list, event.number(), epochs.floor_at(event))
-}
-
-/// Like [`page`], in a list whose numbers a restore gives out again. `floor_of` tells the epoch in which a number is valid.
-pub(crate) fn numbered(query: &Query<'_>, list: List, floor_of: impl Fn(u64) -> u64) -> Result<Option<u64>, ApiError> {
-    let parse = |name: &str| {
-        let (number, floor) = name.split_once(' ').unwrap_or((name, "0"));
-        Some((number.parse().ok()?, floor.parse::<u64>().ok()?))
-    };
-    match page(query, list, parse)? {
-        Some((number, floor)) if floor != floor_of(number) => {
-            Err(ApiError::new(Kind::PositionGone, "the page is from before a restore: begin with the first page"))
-        }
-        page => Ok(page.map(|(number, _)| number)),
-    }
 }
 
 /// The page after the item with this number, in the epoch with this floor.
@@ -127,6 +151,7 @@ fn decode(list: List, page: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::extract::Query;
 
     #[test]
     fn a_page_is_of_one_list() {
@@ -146,9 +171,8 @@ mod tests {
         use plimsoll_domain::{id::LedgerId, ledger::Epoch};
         let restored = Epochs(vec![Epoch { ledger: LedgerId::new(1), first: Sequence::new(5), floor: 1_000 }]);
         let read = |number, given_in: &Epochs| {
-            let uri =
-                format!("/?page={}", encode_event(List::Packages, Sequence::new(number), given_in)).parse().unwrap();
-            event(&Query::parse(&uri, &["page"]).unwrap(), List::Packages, &restored).map_err(|error| error.kind())
+            let page = Some(encode_event(List::Packages, Sequence::new(number), given_in));
+            Paging { limit: None, page }.after_event(List::Packages, &restored).map_err(|error| error.kind())
         };
         assert_eq!(read(4, &Epochs::default()), Ok(Some(Sequence::new(4))));
         assert_eq!(read(6, &Epochs::default()), Err(Kind::PositionGone));
@@ -167,9 +191,8 @@ mod tests {
             ("/?limit=%2B1", None),
             ("/?limit=", None),
         ] {
-            let uri = uri.parse().unwrap();
-            let query = Query::parse(&uri, &["limit"]).unwrap();
-            assert_eq!(limit(&query).ok(), expected, "{uri}");
+            let paging = Query::<Paging>::of(&uri.parse().unwrap());
+            assert_eq!(paging.ok().map(|Query(paging)| paging.limit()), expected, "{uri}");
         }
     }
 }

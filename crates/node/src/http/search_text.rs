@@ -1,13 +1,11 @@
 //! The parameter `search` of lists.
 
-use super::extract::Query;
-
 /// Matches the names that contain a text, in any letter case. Without the parameter it matches all.
 pub(crate) struct SearchText(String);
 
 impl SearchText {
-    pub(crate) fn of(query: &Query<'_>) -> Self {
-        Self(lowercase(query.get("search").unwrap_or_default()))
+    pub(crate) fn new(text: Option<&str>) -> Self {
+        Self(lowercase(text.unwrap_or_default()))
     }
 
     pub(crate) fn is_empty(&self) -> bool {

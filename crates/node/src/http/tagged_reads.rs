@@ -1,52 +1,65 @@
-//! The parameters and entity tags that the reads of queues and environments have in common.
+//! Reads of the ledger whose responses have an entity tag, so that a client that polls gets 304.
 
+use std::ops::Deref;
+
+use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
 use utoipa::IntoParams;
+use utoipa::openapi::ObjectBuilder;
+use utoipa::openapi::path::{Parameter, ParameterIn};
 
 use super::error::ApiError;
 use super::extract::matches_none;
 use super::freshness::STALENESS_MS;
-use super::ledger::{Reading, to_json};
+use super::ledger::{Reading, optional_header, to_json};
 use super::response::CACHE_CONTROL;
+use crate::app::App;
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "it only describes the API")]
-pub(crate) struct PageParameters {
-    /// The maximum number of items. The default is 100.
-    #[param(minimum = 1, maximum = 1000)]
-    limit: Option<u32>,
-    /// The `next` of the previous page.
-    page: Option<String>,
+pub(crate) struct TaggedReading {
+    reading: Reading,
+    headers: HeaderMap,
 }
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "it only describes the API")]
-pub(crate) struct ReadHeaders {
-    /// `latest` includes the latest changes of all nodes. Without it, the newest ones can be missing.
-    #[param(rename = "Plimsoll-Consistency")]
-    consistency: Option<String>,
-    /// The `ETag` of an earlier response.
-    #[param(rename = "If-None-Match")]
-    known: Option<String>,
-}
-
-/// JSON with a digest of it as its entity tag, or 304 if the client has that.
-pub(crate) fn tagged(reading: &Reading<'_>, head: &Parts, body: &impl serde::Serialize) -> Result<Response, ApiError> {
-    let json = to_json(body);
-    let digest = blake3::hash(&json).to_hex();
-    with_tag(reading, head, &digest[..32], json)
-}
-
-/// The same with an entity tag of letters and digits.
-pub(crate) fn with_tag(reading: &Reading<'_>, head: &Parts, tag: &str, json: Vec<u8>) -> Result<Response, ApiError> {
-    let etag = [(header::ETAG, HeaderValue::try_from(format!("\"{tag}\"")).expect("the tag is visible ASCII"))];
-    if matches_none(&head.headers, tag)? {
-        let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, reading.age.clone())];
-        return Ok((StatusCode::NOT_MODIFIED, etag, headers).into_response());
+impl TaggedReading {
+    /// JSON with a digest of it as its entity tag, or 304 if the client has that.
+    pub(crate) fn tagged(&self, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+        let json = to_json(body);
+        let digest = blake3::hash(&json).to_hex();
+        self.with_tag(&digest[..32], json)
     }
-    Ok((etag, reading.answer_ready(json)).into_response())
+
+    /// The same with an entity tag of letters and digits.
+    pub(crate) fn with_tag(&self, tag: &str, json: Vec<u8>) -> Result<Response, ApiError> {
+        let etag = [(header::ETAG, HeaderValue::try_from(format!("\"{tag}\"")).expect("the tag is visible ASCII"))];
+        if matches_none(&self.headers, tag)? {
+            let headers = [(header::CACHE_CONTROL, CACHE_CONTROL), (STALENESS_MS, self.age.clone())];
+            return Ok((StatusCode::NOT_MODIFIED, etag, headers).into_response());
+        }
+        Ok((etag, self.answer_ready(json)).into_response())
+    }
+}
+
+impl Deref for TaggedReading {
+    type Target = Reading;
+
+    fn deref(&self) -> &Reading {
+        &self.reading
+    }
+}
+
+impl FromRequestParts<App> for TaggedReading {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+        Ok(Self { reading: Reading::begin(app, &head.headers).await?, headers: head.headers.clone() })
+    }
+}
+
+impl IntoParams for TaggedReading {
+    fn into_params(place: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let known = optional_header("If-None-Match", "The `ETag` of an earlier response.", ObjectBuilder::new());
+        Reading::into_params(place).into_iter().chain([known]).collect()
+    }
 }

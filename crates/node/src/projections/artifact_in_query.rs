@@ -11,11 +11,17 @@ use utoipa::openapi::path::{Operation, Parameter, ParameterIn};
 use utoipa::openapi::{OpenApi, RefOr};
 
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{Query, any_text, parameters};
 
 const ONE: &str = "/projection";
 const OF_ALL: &str = "/projections/{artifact_id}";
 const PARAMETER: &str = "artifact_id";
+
+parameters! {
+    struct Named in Query {
+        artifact_id: String = any_text,
+    }
+}
 
 /// The rewritten URI; `None` if the request does not name its artifact in the query.
 pub(crate) fn resolve(uri: &Uri) -> Result<Option<Uri>, ApiError> {
@@ -28,11 +34,12 @@ fn in_path(uri: &Uri, rest: &str) -> Result<Uri, ApiError> {
     let (names, others): (Vec<&str>, Vec<&str>) = uri.query().unwrap_or_default().split('&').partition(is_name);
     let query = Uri::builder().path_and_query(format!("/?{}", names.join("&"))).build();
     let query = query.map_err(|_| ApiError::bad_request(PARAMETER, "cannot be read"))?;
-    let named = Query::parse(&query, &[PARAMETER])?;
-    let artifact = named.get(PARAMETER).filter(|artifact| !artifact.is_empty());
-    let artifact = artifact.ok_or_else(|| ApiError::bad_request(PARAMETER, "must be given in the query"))?;
+    let Query(Named { artifact_id }) = Query::of(&query)?;
+    if artifact_id.is_empty() {
+        return Err(ApiError::bad_request(PARAMETER, "must be given in the query"));
+    }
     let mut path = String::from("/projections/");
-    for byte in artifact.bytes() {
+    for byte in artifact_id.bytes() {
         let _ = write!(path, "%{byte:02X}");
     }
     path.push_str(rest);

@@ -1,6 +1,7 @@
 //! The routes of the projection plane, with one module for each.
 
 mod accepted_write;
+mod artifact_path;
 mod batch;
 mod changes;
 mod conflicts;

@@ -57,16 +57,18 @@ impl Modify for Bearer {
     }
 }
 
-/// A header is there or not; `utoipa` describes one that need not be there as one that may be `null`.
-pub(super) fn strip_null_headers(description: &mut OpenApi) {
+/// Joins the lines of the comments that describe parameters. And a header is there or not: `utoipa` describes an optional one as one that
+/// may be `null`.
+pub(super) fn tidy_parameters(description: &mut OpenApi) {
     let items = description.paths.paths.values_mut();
     let operations = items
         .flat_map(|item| [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete])
         .flatten();
     for parameter in operations.flat_map(|operation| operation.parameters.iter_mut().flatten()) {
-        if let RefOr::T(parameter) = parameter
-            && let (ParameterIn::Header, Some(RefOr::T(Schema::Object(schema)))) =
-                (&parameter.parameter_in, &mut parameter.schema)
+        let RefOr::T(parameter) = parameter else { continue };
+        parameter.description = parameter.description.take().map(|text| text.replace('\n', " "));
+        if let (ParameterIn::Header, Some(RefOr::T(Schema::Object(schema)))) =
+            (&parameter.parameter_in, &mut parameter.schema)
             && let SchemaType::Array(types) = &schema.schema_type
             && let Some(present) = types.iter().find(|one| **one != Type::Null)
         {

@@ -5,27 +5,22 @@ mod queues;
 mod requests;
 mod workers;
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::Uri;
-use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{QueueName, RequestNumber};
 use plimsoll_wire::problem::Kind;
-use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::QueueError;
 use super::queue_handle::QueueHandle;
-use super::queue_in_path::PREFIX;
-use super::worker_protocol::AttemptPath;
+use super::worker_protocol::NamedAttempt;
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::name_in_path;
-use crate::http::ledger::Reading;
-use crate::http::tagged_reads::{PageParameters, ReadHeaders, tagged};
+use crate::http::extract::parameters;
 
 /// How long a client should wait for source control.
 const SOURCE_RETRY: Duration = Duration::from_secs(2);
@@ -47,59 +42,50 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(workers::finish_attempt))
 }
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Path)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct QueueParameter {
-    /// The name of the queue.
-    #[param(example = "monorepo/main", min_length = 1, max_length = 255)]
-    queue: String,
+parameters! {
+    struct QueuePath in Path {
+        /// The name of the queue.
+        #[param(value_type = String, example = "monorepo/main", min_length = 1, max_length = 255)]
+        queue: QueueName = QueueName::parse,
+    }
 }
 
-#[derive(IntoParams)]
-#[into_params(parameter_in = Path)]
-#[expect(dead_code, reason = "it only describes the API")]
-struct AttemptParameters {
-    /// The number of the request.
-    #[param(minimum = 1)]
-    request: u64,
-    /// The number of the attempt.
-    #[param(minimum = 1)]
-    attempt: u64,
+parameters! {
+    struct RequestPath in Path {
+        /// The number of the request.
+        #[param(value_type = u64, minimum = 1)]
+        request: RequestNumber = request_number,
+    }
 }
 
-fn queue_in_path<'a>(app: &'a App, tenant: &TenantId, uri: &Uri) -> Result<&'a Arc<QueueHandle>, ApiError> {
-    let name = name_in_path(uri, PREFIX, "queue", QueueName::parse)?;
-    app.queues.get(tenant, &name).ok_or_else(|| {
-        ApiError::new(
-            Kind::NotFound,
-            format!("the configuration of this node has no queue {name} for the tenant {tenant}"),
-        )
-    })
+parameters! {
+    struct AttemptPath in Path {
+        /// The number of the request.
+        #[param(value_type = u64, minimum = 1)]
+        request: RequestNumber = request_number,
+        /// The number of the attempt.
+        #[param(value_type = u64, minimum = 1)]
+        attempt: NonZeroUsize = |text| text.parse::<NonZeroUsize>().map_err(|_| "must be a positive number"),
+    }
 }
 
-/// A segment of the path, with the queue at index 0.
-fn segment(uri: &Uri, index: usize) -> &str {
-    uri.path().strip_prefix(PREFIX).and_then(|rest| rest.split('/').nth(index)).unwrap_or_default()
+fn request_number(text: &str) -> Result<RequestNumber, &'static str> {
+    RequestNumber::parse(text).ok_or("must be a positive number without leading zeros")
 }
 
-fn request_in_path(uri: &Uri) -> Result<RequestNumber, ApiError> {
-    RequestNumber::parse(segment(uri, 2))
-        .ok_or_else(|| invalid("request", "must be a positive number without leading zeros"))
+impl QueuePath {
+    fn find<'a>(&self, app: &'a App, tenant: &TenantId) -> Result<&'a Arc<QueueHandle>, ApiError> {
+        app.queues.get(tenant, &self.queue).ok_or_else(|| {
+            let detail = format!("the configuration of this node has no queue {} for the tenant {tenant}", self.queue);
+            ApiError::new(Kind::NotFound, detail)
+        })
+    }
 }
 
-fn attempt_in_path(uri: &Uri) -> Result<AttemptPath, ApiError> {
-    let index = segment(uri, 4).parse::<usize>().ok().and_then(|number| number.checked_sub(1));
-    Ok(AttemptPath {
-        request: request_in_path(uri)?,
-        index: index.ok_or_else(|| invalid("attempt", "must be a positive number"))?,
-    })
-}
-
-async fn begin_read<'a>(app: &'a App, head: &Parts) -> Result<(Reading<'a>, &'a QueueHandle), ApiError> {
-    let reading = Reading::begin(app, &head.headers).await?;
-    let queue = queue_in_path(app, &reading.tenant, &head.uri)?;
-    Ok((reading, queue))
+impl AttemptPath {
+    const fn named(&self) -> NamedAttempt {
+        NamedAttempt { request: self.request, index: self.attempt.get() - 1 }
+    }
 }
 
 impl From<QueueError> for ApiError {

@@ -28,7 +28,7 @@ pub(crate) struct Worker<'a> {
 
 /// An attempt as clients name it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct AttemptPath {
+pub(crate) struct NamedAttempt {
     pub(crate) request: RequestNumber,
     /// The index among the attempts of the request.
     pub(crate) index: usize,
@@ -42,7 +42,7 @@ pub(crate) struct Renewal<'a> {
     pub(crate) output_offset: u64,
 }
 
-impl AttemptPath {
+impl NamedAttempt {
     pub(crate) async fn read(self, queue: &QueueHandle) -> Result<Option<Attempt>, QueueError> {
         let request = queue.read(|state| state.request(self.request)).await?;
         Ok(request.and_then(|request| request.attempts.into_iter().nth(self.index)))
@@ -117,7 +117,7 @@ impl Worker<'_> {
         }
     }
 
-    pub(crate) async fn renew(&self, path: AttemptPath, renewal: Renewal<'_>) -> Result<(), QueueError> {
+    pub(crate) async fn renew(&self, path: NamedAttempt, renewal: Renewal<'_>) -> Result<(), QueueError> {
         let Renewal { has_started, run, output, output_offset } = renewal;
         let (id, attempt) = self.own_attempt(path).await?;
         if attempt.end.is_some() {
@@ -141,7 +141,7 @@ impl Worker<'_> {
         Ok(log.starts_with(output) || output.starts_with(&log) || output.ends_with(&log))
     }
 
-    pub(crate) async fn finish(&self, path: AttemptPath, mut end: AttemptEnd, output: &str) -> Result<(), QueueError> {
+    pub(crate) async fn finish(&self, path: NamedAttempt, mut end: AttemptEnd, output: &str) -> Result<(), QueueError> {
         let (id, attempt) = self.own_attempt(path).await?;
         if attempt.end.is_none() {
             // Without a leader this fails early, and the worker sends its log again.
@@ -153,7 +153,7 @@ impl Worker<'_> {
     }
 
     /// An attempt that was granted to this worker, perhaps a moment ago at another node.
-    async fn own_attempt(&self, path: AttemptPath) -> Result<(AttemptId, Attempt), QueueError> {
+    async fn own_attempt(&self, path: NamedAttempt) -> Result<(AttemptId, Attempt), QueueError> {
         let mut attempt = path.read(self.queue).await?;
         if attempt.is_none() {
             self.queue.ledger.catch_up_with_latest().await?;

@@ -16,12 +16,21 @@ use super::{TRACKED, answer};
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, wants_latest};
+use crate::http::extract::{Query, any_text, parameters, wants_latest};
 use crate::http::ledger::{Reading, age_of, ledger_of};
 use crate::http::problems::OfLedgerRead;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get_where))
+}
+
+parameters! {
+    struct Change in Query {
+        /// A pull request as its URL or `owner/repo#7`; a commit or 7 or more of its first digits; an artifact; a directive; or the id,
+        /// digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
+        #[param(value_type = String, min_length = 1, example = "acme/web#7")]
+        of: Option<String> = any_text,
+    }
 }
 
 /// Find out where a change is
@@ -33,9 +42,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     path = "/where",
     tag = "where",
     params(
-        ("of" = String, Query, min_length = 1, example = "acme/web#7",
-            description = "A pull request as its URL or `owner/repo#7`; a commit or 7 or more of its first digits; an artifact; a directive; \
-                or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind."),
+        Change,
         ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of the ledger at all nodes. \
             It needs a quorum."),
     ),
@@ -43,11 +50,11 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 )]
 async fn get_where(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
-    let query = Query::parse(&head.uri, &["of"])?;
-    let text = query.get("of").map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {
+    let Query(Change { of }) = Query::of(&head.uri)?;
+    let text = of.as_deref().map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {
         ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
     })?;
-    let (tenant, consensus) = (&reading.tenant, reading.ledger);
+    let (tenant, consensus) = (&reading.tenant, &reading.ledger);
     let lookup =
         Lookup { tenant, consensus, projections: &app.projections, queues: &app.queues, indexes: &app.indexes };
     let mut found = answer(&lookup, text).await?.ok_or_else(|| {
@@ -75,7 +82,7 @@ fn hint(text: &str) -> &'static str {
 }
 
 /// A cluster that has no ledger still has artifacts.
-async fn begin<'a>(app: &'a App, head: &Parts) -> Result<Reading<'a>, ApiError> {
+async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> {
     if app.ledger.as_ref().is_none_or(|ledger| ledger.id().is_some()) {
         return Reading::begin(app, &head.headers).await;
     }

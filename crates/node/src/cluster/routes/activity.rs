@@ -6,20 +6,26 @@ use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityList};
 
 use crate::app::App;
-use crate::http::access::Scope;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
-use crate::http::page;
+use crate::http::extract::{Query, TenantReader, parameters};
+use crate::http::page::Limit;
 use crate::http::problems::OfListing;
 use crate::http::response::cacheable_json;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
+
+parameters! {
+    pub(super) struct Latest in Query {
+        /// The maximum number of items. The default is 100.
+        #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
+        limit: Option<Limit> = Limit::parse,
+    }
+}
 
 /// List the latest changes
 ///
@@ -30,12 +36,15 @@ use crate::projections::artifact_index::LIST_WAIT_MAX;
     get,
     path = "/activity",
     tag = "overview",
-    params(("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100.")),
+    params(Latest),
     responses((status = 200, description = "The changes.", body = ActivityList), OfListing),
 )]
-pub(super) async fn list_activity(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
-    let limit = page::limit(&Query::parse(&head.uri, &["limit"])?)?;
+pub(super) async fn list_activity(
+    State(app): State<App>,
+    TenantReader(tenant): TenantReader,
+    Query(Latest { limit }): Query<Latest>,
+) -> Result<Response, ApiError> {
+    let limit = Limit::or_default(limit);
     let mut items = of_artifacts(&app, &tenant, limit).await?;
     // A ledger that cannot be read now does not hide the artifacts.
     if let Some(ledger) =

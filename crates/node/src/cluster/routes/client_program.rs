@@ -16,8 +16,16 @@ use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, matches_none};
+use crate::http::extract::{Query, any_text, matches_none, parameters};
 use crate::http::problems::OfClientProgram;
+
+parameters! {
+    pub(super) struct Wanted in Query {
+        /// The system that the program is for, as `$(uname -s)-$(uname -m)`. If the node's is another, the response is 404.
+        #[param(example = "Linux-x86_64")]
+        system: Option<String> = any_text,
+    }
+}
 
 /// Download the command line
 ///
@@ -28,8 +36,7 @@ use crate::http::problems::OfClientProgram;
     path = "/client",
     tag = "client",
     params(
-        ("system" = Option<String>, Query, example = "Linux-x86_64",
-            description = "The system that the program is for, as `$(uname -s)-$(uname -m)`. If the node's is another, the response is 404."),
+        Wanted,
         ("If-None-Match" = Option<String>, Header, description = "The `ETag` of an earlier response."),
     ),
     responses(
@@ -44,10 +51,9 @@ use crate::http::problems::OfClientProgram;
 )]
 pub(super) async fn get_client(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
     app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
+    let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");
-    if let Some(wanted) =
-        Query::parse(&head.uri, &["system"])?.get("system").map(normalized).filter(|wanted| *wanted != system)
-    {
+    if let Some(wanted) = wanted.system.as_deref().map(normalized).filter(|wanted| *wanted != system) {
         let detail = format!(
             "this node has the program for {system}, and not for {wanted:.64}. Ask a node of that system, or build version {} there: \
              cargo install --locked --git URL plimsoll-cli. Every command is also a route of the HTTP API: see /docs",

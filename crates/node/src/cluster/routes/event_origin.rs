@@ -1,15 +1,24 @@
 //! `GET /events/origin`.
 
-use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::EventOrigin;
 
-use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, time};
+use crate::http::extract::{Query, any_text, parameters, time};
 use crate::http::ledger::Reading;
 use crate::http::problems::OfLedgerRead;
+
+parameters! {
+    pub(super) struct EventOfSubject in Query {
+        /// The directive, the URL of the pull request, the package, the queue or the environment.
+        #[param(example = "login")]
+        subject_id: String = any_text,
+        /// The time, with all digits that the API gave.
+        #[param(value_type = String, format = DateTime)]
+        at: UnixNanos = time,
+    }
+}
 
 /// Find out who made a change, and in which region
 ///
@@ -18,17 +27,14 @@ use crate::http::problems::OfLedgerRead;
     get,
     path = "/events/origin",
     tag = "events",
-    params(
-        ("subject_id" = String, Query, description = "The directive, the URL of the pull request, the package, the queue or the environment.",
-            example = "login"),
-        ("at" = String, Query, format = DateTime, description = "The time, with all digits that the API gave."),
-    ),
+    params(EventOfSubject),
     responses((status = 200, description = "The origin of the first such event.", body = EventOrigin), OfLedgerRead),
 )]
-pub(super) async fn get_origin(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let query = Query::parse(&head.uri, &["subject_id", "at"])?;
-    let (subject, at) = (query.required("subject_id")?, query.required_as("at", time)?);
+pub(super) async fn get_origin(
+    reading: Reading,
+    Query(EventOfSubject { subject_id, at }): Query<EventOfSubject>,
+) -> Result<Response, ApiError> {
+    let subject = subject_id.as_str();
     let event =
         reading.ledger.ledger().event_at(&reading.tenant, at, subject)?.ok_or_else(|| reading.not_found("event"))?;
     let region = event.region().map(String::from);

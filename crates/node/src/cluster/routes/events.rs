@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, Progress, SubmitError};
-use plimsoll_domain::id::{LedgerId, NotHex};
+use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_store::ledger::{EventPage, LedgerError};
 use plimsoll_wire::canonical::Value;
@@ -24,10 +24,10 @@ use crate::app::{App, stopped};
 use crate::http::access::Caller;
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, accepted, preferred_wait};
+use crate::http::extract::{Query, accepted, any_text, parameters, preferred_wait};
 use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, age_of, ledger_of};
-use crate::http::page;
+use crate::http::page::Limit;
 use crate::http::problems::OfEvents;
 use crate::http::response::{HEARTBEAT, event_stream};
 use crate::metrics::Open;
@@ -43,6 +43,20 @@ const LOOKED_AT_MAX: usize = 1_000;
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
+parameters! {
+    pub(super) struct Range in Query {
+        /// The last sequence that the client has received. The default is 0.
+        #[param(value_type = Option<u64>)]
+        since: Option<Sequence> = sequence,
+        /// The ledger to which `since` belongs. If it has been replaced by another one, the response is 410.
+        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}$")]
+        ledger: Option<LedgerId> = str::parse::<LedgerId>,
+        /// The maximum number of events. The default is 100.
+        #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
+        limit: Option<Limit> = Limit::parse,
+    }
+}
+
 /// Read and follow the events of the ledger
 ///
 /// Returns the events after `since`, in order, without gaps and duplicates. If there are none, the response waits for the next event: 30
@@ -57,14 +71,7 @@ static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
     path = "/events",
     tag = "events",
     params(
-        ("since" = Option<u64>, Query, description = "The last sequence that the client has received. The default is 0."),
-        ("ledger" = Option<String>, Query, pattern = "^[0-9a-f]{16}$", description = "The ledger to which `since` belongs. If it has been \
-            replaced by another one, the response is 410."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of events. The default is 100."),
-        ("event_type" = Option<String>, Query, description = "Only events of this type, and of its later versions, which have all of its \
-            fields.", example = "v1.directive.written"),
-        ("subject_kind" = Option<String>, Query, description = "Only events about this kind of subject.", example = "directive"),
-        ("subject_id" = Option<String>, Query, description = "Only events about the subject with this id.", example = "login"),
+        Range, Wanted,
         ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait, in seconds, at most 50.", example = "wait=30"),
         ("Last-Event-ID" = Option<String>, Header, description = "The last `id` of an interrupted stream. It overrides `since` and `ledger`."),
     ),
@@ -77,23 +84,21 @@ static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
         OfEvents,
     ),
 )]
-pub(super) async fn get_events(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let query = Query::parse(&head.uri, &["since", "ledger", "limit", "event_type", "subject_kind", "subject_id"])?;
-    let form = Form::of(&head.headers);
-    let begin = Begin::of(&query, &head.headers, form)?;
+pub(super) async fn get_events(
+    State(app): State<App>,
+    reading: Reading,
+    Query((range, wanted)): Query<(Range, Wanted)>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let form = Form::of(&headers);
+    let begin = Begin::of(&range, &headers, form)?;
     // None is left behind while it goes on as another one.
     let present = reading.ledger.id().ok_or(SubmitError::Unavailable(LedgerState::Forming))?;
     let reader = Reader {
         since: begin.since,
         ledger: begin.ledger.unwrap_or(present),
-        limit: page::limit(&query)?,
-        wanted: Wanted {
-            event_type: query.get("event_type").map(str::to_owned),
-            subject_kind: query.get("subject_kind").map(str::to_owned),
-            subject_id: query.get("subject_id").map(str::to_owned),
-        },
+        limit: Limit::or_default(range.limit),
+        wanted,
         progress: reading.ledger.watch_progress(),
         stopping: app.stopping.clone(),
         caller: reading.caller(),
@@ -101,9 +106,9 @@ pub(super) async fn get_events(State(app): State<App>, request: Request) -> Resu
     };
     reader.check_since().await?;
     if form == Form::Stream {
-        return stream_of(reader, &head.headers);
+        return stream_of(reader, &headers);
     }
-    let page = reader.wait(preferred_wait(&head.headers).map_or(WAIT, |wait| wait.duration())).await?;
+    let page = reader.wait(preferred_wait(&headers).map_or(WAIT, |wait| wait.duration())).await?;
     let value = page_value(&page)?;
     let (content_type, body) = match form {
         Form::Json => ("application/json", value.to_json().into_bytes()),
@@ -113,7 +118,7 @@ pub(super) async fn get_events(State(app): State<App>, request: Request) -> Resu
         (header::CONTENT_TYPE, HeaderValue::from_static(content_type)),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (header::VARY, HeaderValue::from_static("accept")),
-        (STALENESS_MS, age_of(reading.ledger)),
+        (STALENESS_MS, age_of(&reading.ledger)),
     ];
     Ok((headers, body).into_response())
 }
@@ -147,36 +152,41 @@ struct Begin {
 
 impl Begin {
     /// A stream that is taken up again names both in a header.
-    fn of(query: &Query<'_>, headers: &HeaderMap, form: Form) -> Result<Self, ApiError> {
+    fn of(range: &Range, headers: &HeaderMap, form: Form) -> Result<Self, ApiError> {
         let last = headers.get(&LAST_EVENT_ID).filter(|last| form == Form::Stream && !last.is_empty());
         if let Some(last) = last {
             let text = last.to_str().unwrap_or_default();
             let (ledger, since) = text.split_once('-').map_or((None, text), |(ledger, since)| (Some(ledger), since));
-            let begin = sequence(since).zip(ledger.map(str::parse).transpose().ok());
+            let begin = sequence(since).ok().zip(ledger.map(str::parse).transpose().ok());
             let rule = "must be the id of an event of such a stream";
             return begin
                 .map(|(since, ledger)| Self { since, ledger })
                 .ok_or_else(|| ApiError::bad_request("last-event-id", rule));
         }
-        let rule = "must be the sequence of an event, or 0, and less than 2^63";
-        let since = sequence(query.get("since").unwrap_or("0")).ok_or_else(|| ApiError::bad_request("since", rule))?;
-        let ledger = query.get("ledger").map(str::parse).transpose();
-        Ok(Self { since, ledger: ledger.map_err(|rule: NotHex| ApiError::bad_request("ledger", rule.to_string()))? })
+        Ok(Self { since: range.since.unwrap_or(Sequence::new(0)), ledger: range.ledger })
     }
 }
 
-fn sequence(text: &str) -> Option<Sequence> {
-    let digits = Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
+fn sequence(text: &str) -> Result<Sequence, &'static str> {
     // No event ever has a greater one, and clients in other languages have no greater numbers.
-    let sequence = digits?.parse::<i64>().ok()?;
-    u64::try_from(sequence).ok().map(Sequence::new)
+    let is_valid = text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<i64>().is_ok();
+    let number = text.parse().ok().filter(|_| is_valid);
+    number.map(Sequence::new).ok_or("must be the sequence of an event, or 0, and less than 2^63")
 }
 
-/// The client's filters. `None` matches all events.
-struct Wanted {
-    event_type: Option<String>,
-    subject_kind: Option<String>,
-    subject_id: Option<String>,
+parameters! {
+    /// The client's filters. `None` matches all events.
+    pub(super) struct Wanted in Query {
+        /// Only events of this type, and of its later versions, which have all of its fields.
+        #[param(example = "v1.directive.written")]
+        event_type: Option<String> = any_text,
+        /// Only events about this kind of subject.
+        #[param(example = "directive")]
+        subject_kind: Option<String> = any_text,
+        /// Only events about the subject with this id.
+        #[param(example = "login")]
+        subject_id: Option<String> = any_text,
+    }
 }
 
 impl Wanted {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::{HeaderMap, StatusCode, Uri};
+use http::StatusCode;
 use plimsoll_cluster::Liveness;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::members::leaving::LeaveError;
@@ -16,9 +16,8 @@ use tokio::time::timeout;
 
 use crate::app::App;
 use crate::forges::github::GithubOptions;
-use crate::http::access::Scope;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::Query;
+use crate::http::extract::{NoQuery, Operator, any_text, parameters};
 use crate::http::probes::trouble;
 use crate::http::problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::response::json;
@@ -32,8 +31,7 @@ use crate::http::response::json;
     tag = "cluster",
     responses((status = 200, description = "The node and its cluster.", body = ClusterStatus), OfCluster),
 )]
-pub(super) async fn get_cluster(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    authorize(&app, request.headers(), request.uri())?;
+pub(super) async fn get_cluster(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let facts = app.projections.fingerprint()?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
@@ -52,12 +50,6 @@ pub(super) async fn get_cluster(State(app): State<App>, request: Request) -> Res
         members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
     };
     Ok(json(&status))
-}
-
-/// Requires the scope `admin`, and an empty query.
-pub(super) fn authorize(app: &App, headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
-    app.authorize(headers, Scope::Admin)?;
-    Query::none(uri)
 }
 
 fn ledger_status(ledger: &Consensus, github: &GithubOptions) -> Result<LedgerStatus, ApiError> {
@@ -124,9 +116,7 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
     tag = "cluster",
     responses((status = 204, description = "The node has left, and can be stopped."), OfLeaving),
 )]
-pub(super) async fn post_leave(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    authorize(&app, &head.headers, &head.uri)?;
+pub(super) async fn post_leave(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
     hand_files_over(&app).await?;
     cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
@@ -148,6 +138,14 @@ async fn hand_files_over(app: &App) -> Result<(), ApiError> {
     Err(ApiError::new(Kind::UnderReplicated, format!("{detail}. This node has not left")))
 }
 
+parameters! {
+    pub(super) struct MemberPath in Path {
+        /// The id of the member: 16 hex digits.
+        #[param(pattern = "^[0-9a-f]{16}$")]
+        node_id: String = any_text,
+    }
+}
+
 /// Remove a member
 ///
 /// For a member that will not come back. The others stop contacting it and waiting for it, and it can rejoin only as a new node. A
@@ -156,16 +154,18 @@ async fn hand_files_over(app: &App) -> Result<(), ApiError> {
     delete,
     path = "/cluster/members/{node_id}",
     tag = "cluster",
-    params(("node_id" = String, Path, pattern = "^[0-9a-f]{16}$", description = "The id of the member: 16 hex digits.")),
+    params(MemberPath),
     responses((status = 204, description = "The member is removed."), OfForgetting),
 )]
-pub(super) async fn delete_member(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    authorize(&app, &head.headers, &head.uri)?;
+pub(super) async fn delete_member(
+    State(app): State<App>,
+    _: Operator,
+    MemberPath { node_id }: MemberPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
-    let node = head.uri.path().rsplit('/').next().unwrap_or_default();
     let rule = |rule: NotHex| invalid("node_id", rule);
-    cluster.forget(node.parse().map_err(rule)?).await.map_err(failed)?;
+    cluster.forget(node_id.parse().map_err(rule)?).await.map_err(failed)?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -194,8 +194,8 @@ fn failed(error: LeaveError) -> ApiError {
     tag = "cluster",
     responses((status = 204, description = "The node is disconnected."), OfCluster),
 )]
-pub(super) async fn put_cut(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    set_cut(&app, &request, true)
+pub(super) async fn put_cut(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+    set_cut(&app, true)
 }
 
 /// Reconnect the node to the other nodes
@@ -205,12 +205,11 @@ pub(super) async fn put_cut(State(app): State<App>, request: Request) -> Result<
     tag = "cluster",
     responses((status = 204, description = "The node can connect again."), OfCluster),
 )]
-pub(super) async fn delete_cut(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    set_cut(&app, &request, false)
+pub(super) async fn delete_cut(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+    set_cut(&app, false)
 }
 
-fn set_cut(app: &App, request: &Request, is_cut: bool) -> Result<Response, ApiError> {
-    authorize(app, request.headers(), request.uri())?;
+fn set_cut(app: &App, is_cut: bool) -> Result<Response, ApiError> {
     match app.cluster.as_ref().filter(|_| app.has_test_controls) {
         Some(cluster) => {
             cluster.set_cut(is_cut);

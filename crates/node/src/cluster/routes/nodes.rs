@@ -2,7 +2,6 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
@@ -10,7 +9,7 @@ use plimsoll_wire::problem::Kind;
 use super::members::member;
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{NoQuery, ProjectionReader};
 use crate::http::probes;
 use crate::http::problems::OfListing;
 use crate::http::response::cacheable_json;
@@ -24,9 +23,11 @@ use crate::http::response::cacheable_json;
     tag = "overview",
     responses((status = 200, description = "This node, and the other members.", body = NodeList), OfListing),
 )]
-pub(super) async fn list_nodes(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let caller = app.authorize_projections(&head.headers)?;
-    Query::none(&head.uri)?;
+pub(super) async fn list_nodes(
+    State(app): State<App>,
+    ProjectionReader(caller): ProjectionReader,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, .. }| NodeSummary {
         node_id,
         region,

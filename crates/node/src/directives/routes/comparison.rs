@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::{HeaderValue, header};
+use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::{Digest, Text};
@@ -14,12 +14,12 @@ use plimsoll_wire::http::v1::{DirectiveComparison, Hunk, HunkLine, LinePart};
 use plimsoll_wire::problem::Kind;
 use similar::{ChangeTag, TextDiff};
 
-use super::directive::{active, directive_in_path};
+use super::directive::{DirectivePath, active};
 use super::revisions::named;
 use crate::app::App;
 use crate::directives::comparison_cache::CachedComparison;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, accepted};
+use crate::http::extract::{NoQuery, accepted, any_text, parameters};
 use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, to_json};
 use crate::http::problems::OfLedgerRead;
@@ -39,6 +39,15 @@ const COMPARING_TIME_MAX: Duration = Duration::from_secs(2);
 /// A text, and what the answer calls it.
 type NamedText = (String, Text);
 
+parameters! {
+    pub(super) struct TextsPath in Path {
+        /// Two texts with `...` between them. Each is the number of a revision, `latest`, `latest-merged`, or `current` for the current
+        /// text. The first can also be `previous-merged`: the latest merged revision before the second.
+        #[param(example = "latest-merged...current")]
+        texts: String = any_text,
+    }
+}
+
 /// Compare two texts of a directive
 ///
 /// Compares two revisions, or a revision with the current text. `Accept: text/plain` returns only the unified diff.
@@ -46,14 +55,7 @@ type NamedText = (String, Text);
     get,
     path = "/directives/{id}/compare/{texts}",
     tag = "directives",
-    params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
-        ("texts" = String, Path, description = "Two texts with `...` between them. Each is the number of a revision, `latest`, \
-            `latest-merged`, or `current` for the current text. The first can also be `previous-merged`: the latest merged revision before \
-            the second.", example = "latest-merged...current"),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(DirectivePath, TextsPath, Reading),
     responses(
         (status = 200, description = "The differences.", content(
             (DirectiveComparison = "application/json"),
@@ -62,12 +64,14 @@ type NamedText = (String, Text);
         OfLedgerRead,
     ),
 )]
-pub(super) async fn compare(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let texts = head.uri.path().rsplit('/').next().unwrap_or_default();
+pub(super) async fn compare(
+    State(app): State<App>,
+    reading: Reading,
+    DirectivePath { id }: DirectivePath,
+    TextsPath { texts }: TextsPath,
+    _: NoQuery,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
     let rule = "must be two texts with ... between them, as latest-merged...current";
     let (from, to) = texts.split_once("...").ok_or_else(|| ApiError::bad_request("texts", rule))?;
     let ledger = reading.ledger.ledger();
@@ -79,7 +83,7 @@ pub(super) async fn compare(State(app): State<App>, request: Request) -> Result<
     let to = text(ledger, &reading.tenant, &id, to).map_err(|error| reading.aged(error))?;
     let key = (reading.tenant.clone(), [&from, &to].map(|(name, text)| (name.clone(), digest(text))));
     let compared = app.requests.comparison_cache.get(&key, compute(&app, &reading, from, to)).await?;
-    if accepted(&head.headers).first().is_none_or(|range| range != "text/plain") {
+    if accepted(&headers).first().is_none_or(|range| range != "text/plain") {
         return Ok(reading.answer_ready(compared.json));
     }
     let content_type = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -87,12 +91,7 @@ pub(super) async fn compare(State(app): State<App>, request: Request) -> Result<
     Ok((headers, compared.unified).into_response())
 }
 
-async fn compute(
-    app: &App,
-    reading: &Reading<'_>,
-    from: NamedText,
-    to: NamedText,
-) -> Result<CachedComparison, ApiError> {
+async fn compute(app: &App, reading: &Reading, from: NamedText, to: NamedText) -> Result<CachedComparison, ApiError> {
     let permit = app.requests.limits.comparisons.acquire()?;
     let read = |(name, text): NamedText| reading.ledger.ledger().text(&reading.tenant, &text).map(|text| (name, text));
     let (from, to) = (read(from)?, read(to)?);

@@ -1,8 +1,9 @@
 //! `/directives` and `/directives/{id}`.
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::{StatusCode, Uri, header};
+use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{
     self, Command, Content, DirectiveId, GOAL_BYTES_MAX, Invalid, Patch, WriteDraft,
@@ -16,18 +17,23 @@ use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, Query, check_media_type, expected_version, from_json, name_in_path, read_up_to};
+use crate::http::extract::{
+    MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters, read_up_to,
+};
 use crate::http::ledger::{Reading, Writing, entity_tag, not_found};
-use crate::http::page::{self, List};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::{OfLedgerRead, OfLedgerWrite};
 use crate::http::response::json;
 
 /// Any text of a directive fits, though JSON may have each byte as six.
 const BODY_BYTES_MAX: usize = 6 * GOAL_BYTES_MAX + (64 << 10);
 
-/// The directive a path names.
-pub(super) fn directive_in_path(uri: &Uri) -> Result<DirectiveId, ApiError> {
-    name_in_path(uri, "/directives/", "id", DirectiveId::parse)
+parameters! {
+    pub(super) struct DirectivePath in Path {
+        /// The id of the directive, percent-encoded.
+        #[param(value_type = String, min_length = 1, max_length = 128, example = "login")]
+        id: DirectiveId = DirectiveId::parse,
+    }
 }
 
 /// A directive that is not retired.
@@ -61,20 +67,12 @@ fn summary(directive: &directives::Directive) -> DirectiveSummary {
     get,
     path = "/directives",
     tag = "directives",
-    params(
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(Paging, Reading),
     responses((status = 200, description = "A page of the list.", body = DirectivePage), OfLedgerRead),
 )]
-pub(super) async fn list_directives(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let before = page::event(&query, List::Directives, &reading.epochs()?)?;
-    let page = reading.ledger.ledger().directives(&reading.tenant, before, page::limit(&query)?)?;
+pub(super) async fn list_directives(reading: Reading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
+    let before = paging.after_event(List::Directives, &reading.epochs()?)?;
+    let page = reading.ledger.ledger().directives(&reading.tenant, before, paging.limit())?;
     let epochs = reading.epochs()?;
     Ok(reading.answer(&DirectivePage {
         items: page.directives.iter().map(summary).collect(),
@@ -87,11 +85,7 @@ pub(super) async fn list_directives(State(app): State<App>, request: Request) ->
     get,
     path = "/directives/{id}",
     tag = "directives",
-    params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(DirectivePath, Reading),
     responses(
         (status = 200, description = "The directive.", body = Directive, headers(
             ("ETag" = String, description = "The version, in double quotes, for `If-Match`."),
@@ -99,11 +93,11 @@ pub(super) async fn list_directives(State(app): State<App>, request: Request) ->
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn get_directive(
+    reading: Reading,
+    DirectivePath { id }: DirectivePath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let found = active(reading.ledger.ledger(), &reading.tenant, &id).map_err(|error| reading.aged(error))?;
     let whole = whole(reading.ledger.ledger(), &reading.tenant, &found)?;
     Ok(([(header::ETAG, entity_tag(found.version))], reading.answer(&whole)).into_response())
@@ -124,11 +118,10 @@ fn whole(ledger: &Ledger, tenant: &TenantId, directive: &directives::Directive) 
     path = "/directives/{id}",
     tag = "directives",
     params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to replace, in double quotes, or `*` for any.", example = "\"3\""),
         ("If-None-Match" = Option<String>, Header, description = "`*`: write only if there is no such directive yet.", example = "*"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+        Writing,
     ),
     request_body = PutDirective,
     responses(
@@ -141,14 +134,17 @@ fn whole(ledger: &Ledger, tenant: &TenantId, directive: &directives::Directive) 
         OfLedgerWrite,
     ),
 )]
-pub(super) async fn put_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let expected = expected_version(&head.headers)?;
-    check_media_type(&head.headers, MediaType::Json)?;
-    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+pub(super) async fn put_directive(
+    State(app): State<App>,
+    mut writing: Writing,
+    DirectivePath { id }: DirectivePath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let expected = expected_version(&headers)?;
+    check_media_type(&headers, MediaType::Json)?;
+    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
     let content: Content = WriteDraft::from(from_json::<PutDirective>(&body)?).into_content()?;
     // A write without a condition never replaces a directive.
     let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
@@ -164,10 +160,9 @@ pub(super) async fn put_directive(State(app): State<App>, request: Request) -> R
     path = "/directives/{id}",
     tag = "directives",
     params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to change, in double quotes, or `*` for any.", example = "\"3\""),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+        Writing,
     ),
     request_body(content = PatchDirective, content_type = "application/merge-patch+json"),
     responses(
@@ -177,14 +172,17 @@ pub(super) async fn put_directive(State(app): State<App>, request: Request) -> R
         OfLedgerWrite,
     ),
 )]
-pub(super) async fn patch_directive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let expected = expected_version(&head.headers)?;
-    check_media_type(&head.headers, MediaType::MergePatch)?;
-    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+pub(super) async fn patch_directive(
+    State(app): State<App>,
+    mut writing: Writing,
+    DirectivePath { id }: DirectivePath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let expected = expected_version(&headers)?;
+    check_media_type(&headers, MediaType::MergePatch)?;
+    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
     let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch()?;
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }
@@ -198,24 +196,24 @@ pub(super) async fn patch_directive(State(app): State<App>, request: Request) ->
     path = "/directives/{id}",
     tag = "directives",
     params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
+        DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to retire, in double quotes, or `*` for any.", example = "\"3\""),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
+        Writing,
     ),
     responses((status = 204, description = "The directive is retired."), OfLedgerWrite),
 )]
-pub(super) async fn delete_directive(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
-    let (head, _) = request.into_parts();
-    let writing = Writing::begin(&app, &head.headers)?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    writing.submit(Command::Retire { id, expected: expected_version(&head.headers)? }).await?;
+pub(super) async fn delete_directive(
+    writing: Writing,
+    DirectivePath { id }: DirectivePath,
+    _: NoQuery,
+    headers: HeaderMap,
+) -> Result<StatusCode, ApiError> {
+    writing.submit(Command::Retire { id, expected: expected_version(&headers)? }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Submits a write of a directive, and builds the response. A repeated request finds the same event, and so gets the same answer.
-async fn written(writing: &Writing<'_>, command: Command, makes_new: bool) -> Result<Response, ApiError> {
+async fn written(writing: &Writing, command: Command, makes_new: bool) -> Result<Response, ApiError> {
     let by = writing.submit(command).await?;
     let ledger = writing.ledger.ledger();
     let event = ledger.event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;

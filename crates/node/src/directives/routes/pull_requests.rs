@@ -1,7 +1,9 @@
 //! `PUT /pull-requests/state`.
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
+use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
@@ -10,7 +12,7 @@ use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::Query;
+use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
 use crate::http::problems::OfLedgerWrite;
 use crate::http::response::json;
@@ -24,17 +26,17 @@ use crate::http::response::json;
     put,
     path = "/pull-requests/state",
     tag = "directives",
-    params(
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(Writing),
     request_body = PutPullRequestState,
     responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),
 )]
-pub(super) async fn put_state(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    Query::none(&head.uri)?;
+pub(super) async fn put_state(
+    State(app): State<App>,
+    mut writing: Writing,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let report: PutPullRequestState = writing.receive_json(&app, &head, body).await?;
 
     let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;

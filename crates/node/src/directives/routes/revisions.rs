@@ -1,6 +1,5 @@
 //! `/directives/{id}/revisions`: what a directive said when each pull request was raised for it.
 
-use axum::extract::{Request, State};
 use axum::response::Response;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::RevisionNumber;
@@ -9,16 +8,27 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_wire::problem::Kind;
 
-use super::directive::directive_in_path;
-use crate::app::App;
+use super::directive::DirectivePath;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::{Reading, not_found};
-use crate::http::page::{self, List};
+use crate::http::page::{self, Limit, List, Paging};
 use crate::http::problems::OfLedgerRead;
 
 /// A page ends after this many bytes of texts: the rest is on the next one.
 const PAGE_BYTES_MAX: usize = 8 << 20;
+
+parameters! {
+    pub(super) struct Listing in Query {
+        /// `false` leaves out the texts.
+        content: Option<bool> = |text| text.parse::<bool>().map_err(|_| "must be true or false"),
+        /// The maximum number of revisions. The default is 100.
+        #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
+        limit: Option<Limit> = Limit::parse,
+        /// The `next` of the previous page.
+        page: Option<String> = any_text,
+    }
+}
 
 /// List the revisions of a directive
 ///
@@ -27,32 +37,22 @@ const PAGE_BYTES_MAX: usize = 8 << 20;
     get,
     path = "/directives/{id}/revisions",
     tag = "directives",
-    params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
-        ("content" = Option<bool>, Query, description = "`false` leaves out the texts."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of revisions. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(DirectivePath, Listing, Reading),
     responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
 )]
-pub(super) async fn list_revisions(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let id = directive_in_path(&head.uri)?;
-    let query = Query::parse(&head.uri, &["content", "limit", "page"])?;
-    let with_content = match query.get("content") {
-        None | Some("true") => true,
-        Some("false") => false,
-        Some(_) => return Err(ApiError::bad_request("content", "must be true or false")),
-    };
-    let before = page::page(&query, List::Revisions, |number| number.parse().ok().map(RevisionNumber::new))?;
+pub(super) async fn list_revisions(
+    reading: Reading,
+    DirectivePath { id }: DirectivePath,
+    Query(Listing { content, limit, page }): Query<Listing>,
+) -> Result<Response, ApiError> {
+    let with_content = content.unwrap_or(true);
+    let paging = Paging { limit, page };
+    let before = paging.after(List::Revisions, |number| number.parse().ok().map(RevisionNumber::new))?;
     let ledger = reading.ledger.ledger();
     if ledger.directive(&reading.tenant, &id)?.is_none() {
         return Err(reading.not_found("directive"));
     }
-    let page = ledger.revisions(&reading.tenant, &id, before, page::limit(&query)?)?;
+    let page = ledger.revisions(&reading.tenant, &id, before, paging.limit())?;
     let (mut next, mut bytes, mut revisions) = (page.next, 0, Vec::with_capacity(page.revisions.len()));
     for revision in page.revisions {
         if bytes > PAGE_BYTES_MAX {
@@ -74,18 +74,23 @@ pub(super) async fn list_revisions(State(app): State<App>, request: Request) -> 
     get,
     path = "/api/v1/directives/{id}/revisions",
     tag = "directives",
-    params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
-        ("content" = Option<bool>, Query, description = "`false` leaves out the texts."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of revisions. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(DirectivePath, Listing, Reading),
     responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
 )]
-pub(super) async fn list_revisions_of_before(app: State<App>, request: Request) -> Result<Response, ApiError> {
-    list_revisions(app, request).await
+pub(super) async fn list_revisions_of_before(
+    reading: Reading,
+    path: DirectivePath,
+    query: Query<Listing>,
+) -> Result<Response, ApiError> {
+    list_revisions(reading, path, query).await
+}
+
+parameters! {
+    pub(super) struct RevisionPath in Path {
+        /// The number of the revision, `latest`, or `latest-merged`.
+        #[param(pattern = "^([1-9][0-9]*|latest|latest-merged)$", example = "latest")]
+        version: String = any_text,
+    }
 }
 
 /// Read a revision
@@ -93,23 +98,17 @@ pub(super) async fn list_revisions_of_before(app: State<App>, request: Request) 
     get,
     path = "/directives/{id}/revisions/{version}",
     tag = "directives",
-    params(
-        ("id" = String, Path, min_length = 1, max_length = 128, description = "The id of the directive, percent-encoded.", example = "login"),
-        ("version" = String, Path, pattern = "^([1-9][0-9]*|latest|latest-merged)$",
-            description = "The number of the revision, `latest`, or `latest-merged`.", example = "latest"),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(DirectivePath, RevisionPath, Reading),
     responses((status = 200, description = "The revision.", body = DirectiveRevision), OfLedgerRead),
 )]
-pub(super) async fn get_revision(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let id = directive_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let version = head.uri.path().rsplit('/').next().unwrap_or_default();
+pub(super) async fn get_revision(
+    reading: Reading,
+    DirectivePath { id }: DirectivePath,
+    RevisionPath { version }: RevisionPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let ledger = reading.ledger.ledger();
-    let revision = named(ledger, &reading.tenant, &id, version).map_err(|error| reading.aged(error))?;
+    let revision = named(ledger, &reading.tenant, &id, &version).map_err(|error| reading.aged(error))?;
     Ok(reading.answer(&seen(ledger, &reading.tenant, &revision, true)?))
 }
 

@@ -1,7 +1,7 @@
 //! `POST /webhooks/github/{tenant}`: receives GitHub's webhooks about pull requests and pushes.
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use futures_util::future::join_all;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -16,7 +16,7 @@ use super::signature::{Signature, is_signed};
 use super::{Secret, webhook_reports};
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, check_media_type, from_json, name_in_path, read_up_to};
+use crate::http::extract::{MediaType, check_media_type, from_json, parameters, read_up_to};
 use crate::http::ledger::ledger_of;
 use crate::http::problems::OfDelivery;
 use crate::validation::ingest::{Ingest, ingest};
@@ -32,6 +32,14 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(post_delivery))
 }
 
+parameters! {
+    struct TenantPath in Path {
+        /// The tenant whose secret signs the delivery.
+        #[param(value_type = String)]
+        tenant: TenantId = TenantId::parse,
+    }
+}
+
 /// Receive a GitHub webhook
 ///
 /// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. It also reports its merge commit. The event `push`
@@ -41,7 +49,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     path = "/webhooks/github/{tenant}",
     tag = "directives",
     params(
-        ("tenant" = String, Path, description = "The tenant whose secret signs the delivery."),
+        TenantPath,
         ("X-GitHub-Event" = String, Header, description = "The type of the event."),
         ("X-GitHub-Delivery" = Option<String>, Header,
             description = "The id of the delivery: a second delivery with the same id changes nothing."),
@@ -51,11 +59,14 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     responses((status = 204, description = "The delivery was accepted."), OfDelivery),
     security(())
 )]
-async fn post_delivery(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
-    let (head, body) = request.into_parts();
-    let tenant = name_in_path(&head.uri, "/webhooks/github/", "tenant", TenantId::parse)?;
-    let body = read_signed(&app, &tenant, &head.headers, body).await?;
-    let Some(event) = head.headers.get(&EVENT) else {
+async fn post_delivery(
+    State(app): State<App>,
+    TenantPath { tenant }: TenantPath,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<StatusCode, ApiError> {
+    let body = read_signed(&app, &tenant, &headers, body).await?;
+    let Some(event) = headers.get(&EVENT) else {
         return Err(ApiError::bad_request("x-github-event", "must name the event"));
     };
     if event == "push" {
@@ -77,7 +88,7 @@ async fn post_delivery(State(app): State<App>, request: Request) -> Result<Statu
     }
     let _permit = app.requests.limits.ledger_writes.acquire_for(&tenant)?;
     for (told, news) in reports {
-        let key = delivery_key(&head.headers).filter(|_| told.url == report.url);
+        let key = delivery_key(&headers).filter(|_| told.url == report.url);
         let id = key.map_or_else(|| ledger.draw_command_id(), CommandId::Given);
         record(ledger, &tenant, id, told, news).await?;
     }

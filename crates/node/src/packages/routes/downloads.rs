@@ -6,7 +6,7 @@ mod ranges;
 use std::io;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -22,13 +22,13 @@ use plimsoll_wire::manifest::{Form, pieces};
 use plimsoll_wire::problem::Kind;
 
 use self::ranges::{Part, part_of};
-use super::files::read_file;
+use super::files::{FilePath, read_file};
 use super::incoming_bytes::blobs_of;
-use super::package::read_package;
+use super::package::{IdOrDigest, read_package};
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, segment_text};
-use crate::http::ledger::{Reading, not_found};
+use crate::http::extract::{NoQuery, any_text, parameters};
+use crate::http::ledger::Reading;
 use crate::http::problems::{OfDownload, OfManifest};
 
 static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
@@ -48,7 +48,7 @@ const PIECE_BYTES: usize = 64 << 10;
     path = "/files/{id}/download",
     tag = "packages",
     params(
-        ("id" = String, Path, description = "The id of the file.", example = "7c1e9a530d2f6f6f-18"),
+        FilePath,
         ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag that the client already has."),
     ),
@@ -59,13 +59,23 @@ const PIECE_BYTES: usize = 64 << 10;
         OfDownload,
     ),
 )]
-pub(super) async fn download_file(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    let file = read_file(&reading, &head.uri)?;
+pub(super) async fn download_file(
+    State(app): State<App>,
+    reading: Reading,
+    FilePath { id }: FilePath,
+    _: NoQuery,
+    head: Parts,
+) -> Result<Response, ApiError> {
+    let file = read_file(&reading, id)?;
     let name = file.path.as_str().rsplit('/').next().unwrap_or_default();
     sent(&app, &reading, &head, (&file.blob, name)).await
+}
+
+parameters! {
+    pub(super) struct BlobPath in Path {
+        /// The digest of the file.
+        content_address: String = any_text,
+    }
 }
 
 /// Download a file by its digest
@@ -76,7 +86,7 @@ pub(super) async fn download_file(State(app): State<App>, request: Request) -> R
     path = "/blobs/{content_address}",
     tag = "packages",
     params(
-        ("content_address" = String, Path, description = "The digest of the file."),
+        BlobPath,
         ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag that the client already has."),
     ),
@@ -87,12 +97,13 @@ pub(super) async fn download_file(State(app): State<App>, request: Request) -> R
         OfDownload,
     ),
 )]
-pub(super) async fn download_blob(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    let segment = head.uri.path().rsplit('/').next().unwrap_or_default();
-    let address = segment_text(segment).ok_or_else(|| not_found("blob"))?;
+pub(super) async fn download_blob(
+    State(app): State<App>,
+    reading: Reading,
+    BlobPath { content_address: address }: BlobPath,
+    _: NoQuery,
+    head: Parts,
+) -> Result<Response, ApiError> {
     let ledger = reading.ledger.ledger();
     let blob = match address.strip_prefix("sha256:") {
         Some(digits) => {
@@ -109,12 +120,7 @@ pub(super) async fn download_blob(State(app): State<App>, request: Request) -> R
 }
 
 /// The bytes, or the part of them that is asked for.
-async fn sent(
-    app: &App,
-    reading: &Reading<'_>,
-    head: &Parts,
-    (blob, name): (&Blob, &str),
-) -> Result<Response, ApiError> {
+async fn sent(app: &App, reading: &Reading, head: &Parts, (blob, name): (&Blob, &str)) -> Result<Response, ApiError> {
     let tag = format!("\"{}\"", blob.digest);
     let mut response = Response::new(Body::empty());
     let headers = response.headers_mut();
@@ -172,7 +178,7 @@ fn encoded(name: &str) -> String {
 }
 
 /// A package that is closed.
-fn closed<'a>(reading: &Reading<'_>, package: &'a Package) -> Result<&'a Finalized, ApiError> {
+fn closed<'a>(reading: &Reading, package: &'a Package) -> Result<&'a Finalized, ApiError> {
     package.finalized.as_ref().ok_or_else(|| {
         reading.aged(ApiError::new(Kind::PackageOpen, "the package has no manifest before it is finalised"))
     })
@@ -186,11 +192,16 @@ fn closed<'a>(reading: &Reading<'_>, package: &'a Package) -> Result<&'a Finaliz
     get,
     path = "/packages/{id}/manifest",
     tag = "packages",
-    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    params(IdOrDigest),
     responses((status = 200, description = "The manifest.", body = String, content_type = "application/cbor"), OfManifest),
 )]
-pub(super) async fn get_manifest(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    manifest(&app, request, (Form::Cbor, "application/cbor")).await
+pub(super) async fn get_manifest(
+    reading: Reading,
+    path: IdOrDigest,
+    _: NoQuery,
+    head: Parts,
+) -> Result<Response, ApiError> {
+    manifest(&reading, &path, &head, (Form::Cbor, "application/cbor"))
 }
 
 /// Read the manifest of a package as JSON
@@ -200,19 +211,26 @@ pub(super) async fn get_manifest(State(app): State<App>, request: Request) -> Re
     get,
     path = "/packages/{id}/manifest.json",
     tag = "packages",
-    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    params(IdOrDigest),
     responses((status = 200, description = "The manifest.", body = v1::PackageManifest), OfManifest),
 )]
-pub(super) async fn get_manifest_json(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    manifest(&app, request, (Form::Json, "application/json")).await
+pub(super) async fn get_manifest_json(
+    reading: Reading,
+    path: IdOrDigest,
+    _: NoQuery,
+    head: Parts,
+) -> Result<Response, ApiError> {
+    manifest(&reading, &path, &head, (Form::Json, "application/json"))
 }
 
-async fn manifest(app: &App, request: Request, (form, media_type): (Form, &'static str)) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    let package = read_package(&reading, &head.uri)?;
-    let closed = closed(&reading, &package)?;
+fn manifest(
+    reading: &Reading,
+    path: &IdOrDigest,
+    head: &Parts,
+    (form, media_type): (Form, &'static str),
+) -> Result<Response, ApiError> {
+    let package = read_package(reading, path)?;
+    let closed = closed(reading, &package)?;
     let tag = format!("\"{}\"", closed.manifest_digest);
     let etag = [(header::ETAG, HeaderValue::try_from(&*tag).expect("a digest is ASCII"))];
     if ranges::has(&head.headers, &tag) {
@@ -243,14 +261,16 @@ async fn manifest(app: &App, request: Request, (form, media_type): (Form, &'stat
     get,
     path = "/packages/{id}/archive.tar",
     tag = "packages",
-    params(("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f")),
+    params(IdOrDigest),
     responses((status = 200, description = "The archive.", body = String, content_type = "application/x-tar"), OfManifest),
 )]
-pub(super) async fn get_archive(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    let package = read_package(&reading, &head.uri)?;
+pub(super) async fn get_archive(
+    State(app): State<App>,
+    reading: Reading,
+    path: IdOrDigest,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let package = read_package(&reading, &path)?;
     closed(&reading, &package)?;
     let files = reading.ledger.ledger().all_files(&reading.tenant, package.id);
     let archive = archive::stream(blobs_of(&app)?.clone(), reading.tenant, files);

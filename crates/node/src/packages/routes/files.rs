@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
 use multer::Field;
 use plimsoll_cluster::blobs::{BlobError, Receiving};
 use plimsoll_domain::ledger::packages::{
@@ -21,14 +21,14 @@ use tokio::time::Instant;
 
 use super::form::{self, Form, in_time};
 use super::incoming_bytes::{blobs_of, check_quota, commit_blob, store};
-use super::package::{event_of, known_package, package_in_path, read_package};
+use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{
-    MediaType, Query, announced_bytes, check_media_type, from_json, read_up_to, segment_in_path, segment_text,
+    MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json, parameters, read_up_to,
 };
 use crate::http::ledger::{Reading, Writing, not_found};
-use crate::http::page::{self, List};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
@@ -63,6 +63,14 @@ pub(super) fn shown(file: &File) -> v1::PackageFile {
     }
 }
 
+parameters! {
+    pub(super) struct FilePath in Path {
+        /// The id of the file.
+        #[param(value_type = String, example = "7c1e9a530d2f6f6f-18")]
+        id: FileId = |text| text.parse::<FileId>().map_err(|_| not_found("file")),
+    }
+}
+
 /// List the files of a package
 ///
 /// Sorted by the bytes of their paths.
@@ -70,22 +78,17 @@ pub(super) fn shown(file: &File) -> v1::PackageFile {
     get,
     path = "/packages/{id}/files",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(IdOrDigest, Paging, Reading),
     responses((status = 200, description = "A page of the list.", body = v1::PackageFilePage), OfLedgerRead),
 )]
-pub(super) async fn list_files(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let package = read_package(&reading, &head.uri)?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let after = page::page(&query, List::Files, |path| RelativePath::parse(path).ok())?;
-    let limit = page::limit(&query)?;
+pub(super) async fn list_files(
+    reading: Reading,
+    path: IdOrDigest,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let package = read_package(&reading, &path)?;
+    let after = paging.after(List::Files, |path| RelativePath::parse(path).ok())?;
+    let limit = paging.limit();
     let page = reading.ledger.ledger().package_files(&reading.tenant, package.id, after.as_ref(), limit)?;
     Ok(reading.answer(&v1::PackageFilePage {
         items: page.files.iter().map(shown).collect(),
@@ -94,9 +97,7 @@ pub(super) async fn list_files(State(app): State<App>, request: Request) -> Resu
 }
 
 /// The file that a path names, as it is here.
-pub(super) fn read_file(reading: &Reading<'_>, uri: &Uri) -> Result<File, ApiError> {
-    let segment = segment_in_path(uri, "/files/");
-    let id: FileId = segment_text(segment).and_then(|text| text.parse().ok()).ok_or_else(|| not_found("file"))?;
+pub(super) fn read_file(reading: &Reading, id: FileId) -> Result<File, ApiError> {
     reading.ledger.ledger().file(&reading.tenant, id)?.ok_or_else(|| reading.not_found("file"))
 }
 
@@ -105,18 +106,11 @@ pub(super) fn read_file(reading: &Reading<'_>, uri: &Uri) -> Result<File, ApiErr
     get,
     path = "/files/{id}",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The id of the file.", example = "7c1e9a530d2f6f6f-18"),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(FilePath, Reading),
     responses((status = 200, description = "The file.", body = v1::PackageFile), OfLedgerRead),
 )]
-pub(super) async fn get_file(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    Ok(reading.answer(&shown(&read_file(&reading, &head.uri)?)))
+pub(super) async fn get_file(reading: Reading, FilePath { id }: FilePath, _: NoQuery) -> Result<Response, ApiError> {
+    Ok(reading.answer(&shown(&read_file(&reading, id)?)))
 }
 
 /// A file as a form.
@@ -144,19 +138,18 @@ pub(crate) struct FileForm {
     post,
     path = "/packages/{id}/files",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     request_body(content((v1::NewPackageFile = "application/json"), (FileForm = "multipart/form-data"))),
     responses((status = 201, description = "The file was added.", body = v1::PackageFile), OfPackageWrite),
 )]
-pub(super) async fn post_file(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = package_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn post_file(
+    State(app): State<App>,
+    mut writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let (file, kept_since, reserved) = match boundary(&head.headers) {
         Some(boundary) => {
             // Check the package before the client sends a large body.
@@ -187,7 +180,7 @@ pub(super) async fn post_file(State(app): State<App>, request: Request) -> Resul
 
 /// Refuses a file of a package before its bytes are read, if the ledger would refuse it anyway. A request that is repeated gets its first answer.
 pub(super) async fn check_path(
-    writing: &Writing<'_>,
+    writing: &Writing,
     command: &CommandId,
     (package, path): (PackageId, &RelativePath),
 ) -> Result<(), ApiError> {
@@ -211,7 +204,7 @@ fn boundary(headers: &HeaderMap) -> Option<String> {
 /// A file whose bytes the tenant has stored before.
 async fn known_bytes(
     app: &App,
-    writing: &Writing<'_>,
+    writing: &Writing,
     post: v1::NewPackageFile,
     until: Instant,
 ) -> Result<NewFile, ApiError> {
@@ -237,7 +230,7 @@ pub(super) fn media_type(text: &str) -> Result<FileType, ApiError> {
 /// Reads a form, and keeps the bytes in it.
 async fn uploaded(
     app: &App,
-    (writing, package): (&Writing<'_>, PackageId),
+    (writing, package): (&Writing, PackageId),
     (head, body): (&Parts, Body),
     boundary: &str,
 ) -> Result<(NewFile, Sequence, Reservation), ApiError> {
@@ -320,7 +313,7 @@ async fn receive_file(
     path = "/packages/{id}/files/batch",
     tag = "packages",
     params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
+        PackagePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies each line, by its number, for 7 days: a repeated request, at any node, gets the first responses and \
                 changes nothing."),
@@ -332,14 +325,17 @@ async fn receive_file(
         OfPackageWrite,
     ),
 )]
-pub(super) async fn post_files(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = package_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    check_media_type(&head.headers, MediaType::Ndjson)?;
+pub(super) async fn post_files(
+    State(app): State<App>,
+    mut writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    check_media_type(&headers, MediaType::Ndjson)?;
     let _permit = app.requests.limits.batches.acquire_for(&writing.tenant)?;
-    let lines = writing.receive(&app, |room| read_up_to(BATCH_BYTES_MAX, room, &head.headers, body)).await?;
+    let lines = writing.receive(&app, |room| read_up_to(BATCH_BYTES_MAX, room, &headers, body)).await?;
     // What another node has answered counts, too.
     writing.ledger.catch_up_with_latest().await?;
     known_package(&writing, id).await?;
@@ -357,7 +353,7 @@ pub(super) async fn post_files(State(app): State<App>, request: Request) -> Resu
 /// Adds the file of a line. Returns the line of the answer.
 async fn add_line(
     app: &App,
-    writing: &Writing<'_>,
+    writing: &Writing,
     (package, number): (PackageId, usize),
     (line, until): (Bytes, Instant),
 ) -> Vec<u8> {
@@ -380,7 +376,7 @@ async fn add_line(
 }
 
 /// What a line is called: by the name of its batch and its number.
-fn line_name(writing: &Writing<'_>, number: usize) -> CommandId {
+fn line_name(writing: &Writing, number: usize) -> CommandId {
     match &writing.id {
         CommandId::Given(key) => {
             let name = Digest::of(format!("{number} of {key}").as_bytes()).to_string();

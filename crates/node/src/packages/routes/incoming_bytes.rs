@@ -31,7 +31,7 @@ pub(super) fn slow_body() -> ApiError {
 /// and retries.
 pub(super) async fn commit_blob(
     app: &App,
-    writing: &Writing<'_>,
+    writing: &Writing,
     (id, blob, mut kept_since): (CommandId, &Blob, Sequence),
     command: impl Fn(Sequence) -> Command,
 ) -> Result<Sequence, ApiError> {

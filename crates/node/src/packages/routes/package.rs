@@ -1,9 +1,10 @@
 //! `/packages` and `/packages/{id}`.
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::request::Parts;
-use http::{HeaderValue, StatusCode, Uri, header};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
@@ -16,10 +17,9 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
-use crate::http::access::Scope;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, read_optional, segment_in_path, segment_text};
-use crate::http::ledger::{Reading, Writing, not_found};
+use crate::http::extract::{NoQuery, any_text, parameters, read_optional};
+use crate::http::ledger::{AdminWriting, Reading, Writing, not_found};
 use crate::http::problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::response::json;
 use crate::packages::manifest::manifest_of;
@@ -61,15 +61,28 @@ pub(super) fn shown(package: &Package) -> v1::Package {
     }
 }
 
-/// The package that a path names.
-pub(super) fn package_in_path(uri: &Uri) -> Result<PackageId, ApiError> {
-    let segment = segment_in_path(uri, "/packages/");
-    let id = segment_text(segment).and_then(|text| text.parse().ok());
-    id.ok_or_else(|| not_found("package"))
+parameters! {
+    pub(super) struct PackagePath in Path {
+        /// The package.
+        #[param(value_type = String, example = "7c1e9a530d2f6f6f")]
+        id: PackageId = package_id,
+    }
+}
+
+parameters! {
+    pub(super) struct IdOrDigest in Path {
+        /// The id of the package, or its `manifest_digest`.
+        #[param(example = "7c1e9a530d2f6f6f")]
+        id: String = any_text,
+    }
+}
+
+fn package_id(text: &str) -> Result<PackageId, ApiError> {
+    text.parse().map_err(|_| not_found("package"))
 }
 
 /// A package, also where this node has not heard of it yet.
-pub(super) async fn known_package(writing: &Writing<'_>, id: PackageId) -> Result<Package, ApiError> {
+pub(super) async fn known_package(writing: &Writing, id: PackageId) -> Result<Package, ApiError> {
     let ledger = writing.ledger.ledger();
     if let Some(package) = ledger.package(&writing.tenant, id)? {
         return Ok(package);
@@ -104,17 +117,17 @@ fn hidden(ledger: &Ledger, tenant: &TenantId, id: PackageId) -> Result<ApiError,
     post,
     path = "/packages",
     tag = "packages",
-    params(
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(Writing),
     request_body = v1::PostPackage,
     responses((status = 201, description = "The package was created.", body = v1::Package), OfPackageWrite),
 )]
-pub(super) async fn post_package(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    Query::none(&head.uri)?;
+pub(super) async fn post_package(
+    State(app): State<App>,
+    mut writing: Writing,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let post: v1::PostPackage = writing.receive_json(&app, &head, body).await?;
     let content = CreateDraft::from(post).into_content()?;
     let expires_at = expires_at(&app, &content.retention_class, writing.ledger.kept_from())?;
@@ -126,7 +139,7 @@ pub(super) async fn post_package(State(app): State<App>, request: Request) -> Re
 }
 
 /// What an event of packages says.
-pub(super) fn event_of(writing: &Writing<'_>, by: Sequence) -> Result<packages::Event, ApiError> {
+pub(super) fn event_of(writing: &Writing, by: Sequence) -> Result<packages::Event, ApiError> {
     let event = writing.ledger.ledger().event(&writing.tenant, by)?.ok_or_else(|| not_found("event"))?;
     match event.event().map_err(LedgerError::from)?.body {
         EventBody::Packages(event) => Ok(event),
@@ -141,18 +154,11 @@ pub(super) fn event_of(writing: &Writing<'_>, by: Sequence) -> Result<packages::
     get,
     path = "/packages/{id}",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The id of the package, or its `manifest_digest`.", example = "7c1e9a530d2f6f6f"),
-        ("Plimsoll-Consistency" = Option<String>, Header, description = "`latest` includes the latest changes of all nodes. Without it, \
-            the newest ones can be missing."),
-    ),
+    params(IdOrDigest, Reading),
     responses((status = 200, description = "The package.", body = v1::Package), OfLedgerRead),
 )]
-pub(super) async fn get_package(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    Ok(reading.answer(&shown(&read_package(&reading, &head.uri)?)))
+pub(super) async fn get_package(reading: Reading, path: IdOrDigest, _: NoQuery) -> Result<Response, ApiError> {
+    Ok(reading.answer(&shown(&read_package(&reading, &path)?)))
 }
 
 /// Read the provenance of a package
@@ -162,23 +168,20 @@ pub(super) async fn get_package(State(app): State<App>, request: Request) -> Res
     get,
     path = "/packages/{id}/provenance",
     tag = "packages",
-    params(("id" = String, Path, description = "The id of the package, or its `manifest_digest`.", example = "7c1e9a530d2f6f6f")),
+    params(IdOrDigest),
     responses((status = 200, description = "The provenance.", body = v1::PackageProvenance), OfLedgerRead),
 )]
-pub(super) async fn get_provenance(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    Query::none(&head.uri)?;
-    let provenance = read_package(&reading, &head.uri)?.finalized.map(|finalized| finalized.provenance.to_map());
+pub(super) async fn get_provenance(reading: Reading, path: IdOrDigest, _: NoQuery) -> Result<Response, ApiError> {
+    let provenance = read_package(&reading, &path)?.finalized.map(|finalized| finalized.provenance.to_map());
     Ok(reading.answer(&v1::PackageProvenance { provenance: provenance.unwrap_or_default() }))
 }
 
 /// The package that a path names, by its id or the digest of its manifest, as it is here.
-pub(super) fn read_package(reading: &Reading<'_>, uri: &Uri) -> Result<Package, ApiError> {
+pub(super) fn read_package(reading: &Reading, IdOrDigest { id }: &IdOrDigest) -> Result<Package, ApiError> {
     let ledger = reading.ledger.ledger();
-    let digest = segment_text(segment_in_path(uri, "/packages/")).and_then(|text| text.parse::<Digest>().ok());
-    let id = match digest {
-        Some(digest) => ledger.package_by_manifest(&reading.tenant, &digest)?,
-        None => Some(package_in_path(uri)?),
+    let id = match id.parse::<Digest>() {
+        Ok(digest) => ledger.package_by_manifest(&reading.tenant, &digest)?,
+        Err(_) => Some(package_id(id)?),
     };
     let id = id.ok_or_else(|| reading.not_found("package"))?;
     match ledger.package(&reading.tenant, id)? {
@@ -195,18 +198,14 @@ pub(super) fn read_package(reading: &Reading<'_>, uri: &Uri) -> Result<Package, 
     delete,
     path = "/packages/{id}",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     responses((status = 204, description = "The package is deleted."), OfPackageDeletion),
 )]
-pub(super) async fn delete_package(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
-    let (head, _) = request.into_parts();
-    let writing = Writing::begin_with(&app, &head.headers, Scope::Admin)?;
-    let id = package_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn delete_package(
+    AdminWriting(writing): AdminWriting,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+) -> Result<StatusCode, ApiError> {
     writing.submit(Command::Delete(id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -219,20 +218,19 @@ pub(super) async fn delete_package(State(app): State<App>, request: Request) -> 
     post,
     path = "/packages/{id}/finalize",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     request_body = v1::FinalizePackage,
     responses((status = 200, description = "The package is finalized.", body = v1::Package), OfPackageWrite),
 )]
-pub(super) async fn finalize_package(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = package_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let told: v1::FinalizePackage = writing.receive(&app, |room| read_optional(room, &head.headers, body)).await?;
+pub(super) async fn finalize_package(
+    State(app): State<App>,
+    mut writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let told: v1::FinalizePackage = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
     let provenance = Texts::parse(told.provenance.unwrap_or_default());
     let provenance = provenance.map_err(|rule| invalid("provenance", rule))?;
     for _ in 0..TRIES_MAX {

@@ -1,6 +1,7 @@
 //! `/packages/{id}/retention/…`: how long a package is kept.
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
@@ -9,10 +10,10 @@ use plimsoll_domain::ledger::packages::{Command, PackageId, Reason, Retention};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
-use super::package::{known_package, package_in_path, shown};
+use super::package::{PackagePath, known_package, shown};
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::Query;
+use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
 use crate::http::problems::OfRetentionWrite;
 use crate::http::response::json;
@@ -25,17 +26,18 @@ use crate::http::response::json;
     post,
     path = "/packages/{id}/retention/extensions",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     request_body = v1::ExtendRetention,
     responses((status = 200, description = "The package is kept until then.", body = v1::Package), OfRetentionWrite),
 )]
-pub(super) async fn post_extension(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let (mut writing, id) = begin(&app, &head)?;
+pub(super) async fn post_extension(
+    State(app): State<App>,
+    mut writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let told: v1::ExtendRetention = writing.receive_json(&app, &head, body).await?;
     let expires_at = UnixNanos::from_rfc3339(&told.new_expires_at)
         .ok_or_else(|| invalid("new_expires_at", "must be a time, as 2027-01-31T00:00:00Z"))?;
@@ -43,7 +45,7 @@ pub(super) async fn post_extension(State(app): State<App>, request: Request) -> 
     let extended = Retention::Extended { expires_at, reason: reason.clone() };
     match writing.try_to_submit(Command::ChangeRetention { package: id, change: extended }).await {
         Err(SubmitError::Refused(Refusal::NotThere)) if has_expired(&writing, id)? => {
-            change((writing, id), Retention::Restored { expires_at, reason }).await
+            change(&writing, id, Retention::Restored { expires_at, reason }).await
         }
         outcome => {
             outcome.map_err(|error| writing.api_error(error))?;
@@ -53,7 +55,7 @@ pub(super) async fn post_extension(State(app): State<App>, request: Request) -> 
 }
 
 /// Whether a package has expired, and there is something left of it.
-fn has_expired(writing: &Writing<'_>, id: PackageId) -> Result<bool, ApiError> {
+fn has_expired(writing: &Writing, id: PackageId) -> Result<bool, ApiError> {
     let package = writing.ledger.ledger().any_package(&writing.tenant, id)?;
     Ok(package.is_some_and(|package| package.is_expired()))
 }
@@ -65,19 +67,20 @@ fn has_expired(writing: &Writing<'_>, id: PackageId) -> Result<bool, ApiError> {
     put,
     path = "/packages/{id}/retention/hold",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     request_body = v1::HoldPackage,
     responses((status = 200, description = "The package is on hold.", body = v1::Package), OfRetentionWrite),
 )]
-pub(super) async fn put_hold(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let (mut writing, id) = begin(&app, &head)?;
+pub(super) async fn put_hold(
+    State(app): State<App>,
+    mut writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let told: v1::HoldPackage = writing.receive_json(&app, &head, body).await?;
-    change((writing, id), Retention::Held(reason(told.reason)?)).await
+    change(&writing, id, Retention::Held(reason(told.reason)?)).await
 }
 
 /// Release a package from its hold
@@ -87,32 +90,23 @@ pub(super) async fn put_hold(State(app): State<App>, request: Request) -> Result
     delete,
     path = "/packages/{id}/retention/hold",
     tag = "packages",
-    params(
-        ("id" = String, Path, description = "The package.", example = "7c1e9a530d2f6f6f"),
-        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
-            description = "Identifies the request for 7 days: a repeated request, at any node, gets the first response and changes nothing."),
-    ),
+    params(PackagePath, Writing),
     responses((status = 200, description = "The package is not on hold.", body = v1::Package), OfRetentionWrite),
 )]
-pub(super) async fn delete_hold(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    change(begin(&app, &head)?, Retention::Released).await
+pub(super) async fn delete_hold(
+    writing: Writing,
+    PackagePath { id }: PackagePath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    change(&writing, id, Retention::Released).await
 }
 
-/// Authorizes the write, and parses the package's id.
-fn begin<'a>(app: &'a App, head: &Parts) -> Result<(Writing<'a>, PackageId), ApiError> {
-    let writing = Writing::begin(app, &head.headers)?;
-    let id = package_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    Ok((writing, id))
-}
-
-async fn change((writing, id): (Writing<'_>, PackageId), change: Retention) -> Result<Response, ApiError> {
+async fn change(writing: &Writing, id: PackageId, change: Retention) -> Result<Response, ApiError> {
     writing.submit(Command::ChangeRetention { package: id, change }).await?;
-    present(&writing, id).await
+    present(writing, id).await
 }
 
-async fn present(writing: &Writing<'_>, id: PackageId) -> Result<Response, ApiError> {
+async fn present(writing: &Writing, id: PackageId) -> Result<Response, ApiError> {
     Ok(json(&shown(&known_package(writing, id).await?)))
 }
 

@@ -5,10 +5,11 @@ pub(super) mod completing;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use plimsoll_cluster::blobs::BlobError;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
@@ -24,7 +25,7 @@ use super::package::event_of;
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, announced_bytes, read_optional, segment_in_path, segment_text};
+use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters, read_optional};
 use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
 use crate::http::problems::{OfUpload, OfUploadRead};
 use crate::http::response::json;
@@ -64,10 +65,12 @@ fn progress_response(status: StatusCode, upload: &Upload) -> Response {
     response
 }
 
-/// The upload that a path names.
-fn upload_in_path(uri: &Uri) -> Result<UploadId, ApiError> {
-    let segment = segment_in_path(uri, "/uploads/");
-    segment_text(segment).and_then(|text| text.parse().ok()).ok_or_else(|| not_found("upload"))
+parameters! {
+    pub(super) struct UploadPath in Path {
+        /// The id of the upload.
+        #[param(value_type = String, example = "91b7d2c04e6a3f58")]
+        id: UploadId = |text| text.parse::<UploadId>().map_err(|_| not_found("upload")),
+    }
 }
 
 /// The latest state of an upload: another node may have received its last bytes. Without a quorum this fails, so that no client gets a
@@ -106,11 +109,14 @@ fn unreachable() -> ApiError {
     request_body = Option<v1::PostUpload>,
     responses((status = 201, description = "The upload accepts data.", body = v1::Upload), OfUpload),
 )]
-pub(super) async fn post_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    Query::none(&head.uri)?;
-    let post: v1::PostUpload = writing.receive(&app, |room| read_optional(room, &head.headers, body)).await?;
+pub(super) async fn post_upload(
+    State(app): State<App>,
+    mut writing: Writing,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let post: v1::PostUpload = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
     if post.length.is_some_and(|length| length > BYTES_MAX) {
         return Err(invalid("length", format!("must be at most {BYTES_MAX}")));
     }
@@ -142,7 +148,7 @@ pub(super) async fn post_upload(State(app): State<App>, request: Request) -> Res
     get,
     path = "/uploads/{id}",
     tag = "packages",
-    params(("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58")),
+    params(UploadPath),
     responses(
         (status = 200, description = "The upload.", body = v1::Upload, headers(
             ("Upload-Offset" = u64, description = "The number of bytes that are stored."),
@@ -150,11 +156,13 @@ pub(super) async fn post_upload(State(app): State<App>, request: Request) -> Res
         OfUploadRead,
     ),
 )]
-pub(super) async fn get_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
-    let id = upload_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn get_upload(
+    State(app): State<App>,
+    TenantReader(tenant): TenantReader,
+    UploadPath { id }: UploadPath,
+    _: NoQuery,
+    head: Parts,
+) -> Result<Response, ApiError> {
     // Only a client that may write can be about to resume.
     if head.method == Method::HEAD && app.access.authorize(&head.headers, Scope::Write).is_ok() {
         app.requests.upload_leases.end(&tenant, id).await;
@@ -213,7 +221,7 @@ impl ContentRange {
     path = "/uploads/{id}",
     tag = "packages",
     params(
-        ("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58"),
+        UploadPath,
         ("Content-Range" = String, Header, description = "The range of these bytes, with `*` for an unknown total.",
             example = "bytes 0-1048575/*"),
     ),
@@ -225,12 +233,15 @@ impl ContentRange {
         OfUpload,
     ),
 )]
-pub(super) async fn patch_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let writing = Writing::begin(&app, &head.headers)?;
-    let id = upload_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    let range = ContentRange::of(&head.headers)?;
+pub(super) async fn patch_upload(
+    State(app): State<App>,
+    writing: Writing,
+    UploadPath { id }: UploadPath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let range = ContentRange::of(&headers)?;
     app.requests.upload_leases.end(&writing.tenant, id).await;
     let mut lease = app.requests.upload_leases.acquire(&writing.tenant, id);
     let upload = present(&app, &writing.tenant, id).await?;
@@ -259,7 +270,7 @@ pub(super) async fn patch_upload(State(app): State<App>, request: Request) -> Re
 /// The body of a request. `range.from` advances as parts are committed.
 struct Incoming<'a> {
     app: &'a App,
-    writing: &'a Writing<'a>,
+    writing: &'a Writing,
     upload: UploadId,
     range: ContentRange,
     reserved: Reservation,
@@ -307,7 +318,7 @@ impl Incoming<'_> {
 
     /// Replicates a part to a second node, and then commits it.
     async fn keep(&mut self, blob: Blob) -> Result<(), ApiError> {
-        let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger);
+        let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger.clone());
         let kept_since = match blobs_of(self.app)?.replicate(&self.writing.tenant, &blob).await {
             // Equal bytes of something else were dropped at this moment.
             Err(BlobError::Gone) => return Err(Refusal::OtherOffset { present: offset }.into()),
@@ -328,14 +339,15 @@ impl Incoming<'_> {
     delete,
     path = "/uploads/{id}",
     tag = "packages",
-    params(("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58")),
+    params(UploadPath),
     responses((status = 204, description = "The upload has ended."), OfUpload),
 )]
-pub(super) async fn delete_upload(State(app): State<App>, request: Request) -> Result<StatusCode, ApiError> {
-    let (head, _) = request.into_parts();
-    let writing = Writing::begin(&app, &head.headers)?;
-    let id = upload_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn delete_upload(
+    State(app): State<App>,
+    writing: Writing,
+    UploadPath { id }: UploadPath,
+    _: NoQuery,
+) -> Result<StatusCode, ApiError> {
     app.requests.upload_leases.end(&writing.tenant, id).await;
     let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     writing.submit(Command::Upload(UploadCommand::End { upload: id, file: None, expires_at })).await?;

@@ -34,7 +34,7 @@ use crate::app::{App, stopped};
 use crate::http::body_memory::BodyReservation;
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, Query, acknowledgements, check_media_type, keeps_order, unreadable};
+use crate::http::extract::{MediaType, NoQuery, acknowledgements, check_media_type, keeps_order, unreadable};
 use crate::http::problems::OfBatch;
 
 /// A line as it was read.
@@ -74,7 +74,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
 pub(super) async fn post_batch(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
     let tenant = app.authorize_write(&head.headers)?;
-    Query::none(&head.uri)?;
+    NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let series = if keeps_order(&head.headers)? { Series::in_order() } else { Series::default() };
     refuse_conditions(&head.headers)?;

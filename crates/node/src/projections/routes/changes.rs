@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use crate::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{ProjectionReader, Query, any_text, parameters};
 use crate::http::problems::OfChanges;
 use crate::http::response::{HEARTBEAT, event_stream};
 use crate::metrics::Open;
@@ -43,6 +43,14 @@ const BUSY_CHANGES: u64 = 10;
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
+parameters! {
+    pub(super) struct Resumption in Query {
+        /// The same, for clients that cannot set the header. If both are present, the header counts.
+        #[param(pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}$")]
+        last_event_id: Option<String> = any_text,
+    }
+}
+
 /// Follow changes
 ///
 /// Server-sent events, one for each artifact that has changed: `id` is a position, `event` is `change`, and `data` is a `Change` as JSON.
@@ -56,8 +64,7 @@ static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
     params(
         ("Last-Event-ID" = Option<String>, Header, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}$",
             description = "The `id` of the last event that the client has received."),
-        ("last_event_id" = Option<String>, Query, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}$",
-            description = "The same, for clients that cannot set the header. If both are present, the header counts."),
+        Resumption,
     ),
     responses(
         (status = 200, description = "The stream. It ends only when the node stops.", body = String,
@@ -65,10 +72,13 @@ static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
         OfChanges,
     ),
 )]
-pub(super) async fn get_changes(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let caller = app.authorize_projections(&head.headers)?;
-    let position = match position(&head.headers, &Query::parse(&head.uri, &["last_event_id"])?)? {
+pub(super) async fn get_changes(
+    State(app): State<App>,
+    ProjectionReader(caller): ProjectionReader,
+    Query(resumption): Query<Resumption>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let position = match position(&headers, &resumption)? {
         None => app.projections.position(),
         Some(position) if app.projections.knows(position) => position,
         Some(_) => {
@@ -80,7 +90,7 @@ pub(super) async fn get_changes(State(app): State<App>, request: Request) -> Res
     if *app.stopping.borrow() {
         return Err(ApiError::stopping());
     }
-    let revoked = app.access.revoked(&head.headers);
+    let revoked = app.access.revoked(&headers);
     let follower = Follower {
         position,
         told: None,
@@ -96,10 +106,10 @@ pub(super) async fn get_changes(State(app): State<App>, request: Request) -> Res
     Ok(event_stream(Body::from_stream(follower.blocks().take_until(revoked))))
 }
 
-fn position(headers: &HeaderMap, query: &Query<'_>) -> Result<Option<Position>, ApiError> {
+fn position(headers: &HeaderMap, query: &Resumption) -> Result<Option<Position>, ApiError> {
     let (name, text) = match headers.get(&LAST_EVENT_ID) {
         Some(value) => ("last-event-id", value.to_str().unwrap_or("not ASCII")),
-        None => ("last_event_id", query.get("last_event_id").unwrap_or_default()),
+        None => ("last_event_id", query.last_event_id.as_deref().unwrap_or_default()),
     };
     match text {
         "" => Ok(None),

@@ -2,20 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Body, DecidedRef, Decider, Fact, Resolution};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, ProducedRef, Said};
 use tokio::task::yield_now;
 
-use super::explanation::{explanation, read, said, stands};
+use super::artifact_path::ArtifactPath;
+use super::explanation::{explanation, said, stands};
 use crate::app::App;
 use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, time};
-use crate::http::page;
+use crate::http::extract::{NoQuery, ProjectionReader, Query, parameters, time};
+use crate::http::page::Limit;
 use crate::http::problems::{OfArtifact, OfListing};
 use crate::http::response::cacheable_json;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
@@ -31,19 +32,31 @@ const REUSES_READ_MAX: usize = 1_000;
     get,
     path = "/projections/{artifact_id}/conflicts",
     tag = "projections",
-    params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
-    ),
+    params(ArtifactPath),
     responses((status = 200, description = "The conflicts.", body = Conflicts), OfArtifact),
 )]
-pub(super) async fn get_conflicts(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (Caller { tenant, .. }, artifact) = read(&app, request)?;
+pub(super) async fn get_conflicts(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let items = conflicts_of(&app, &tenant, &artifact).await?;
     if items.is_empty() && app.projections.cursor(&tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
     Ok(cacheable_json(&Conflicts { items }))
+}
+
+parameters! {
+    pub(super) struct Recent in Query {
+        /// Only artifacts that have got a conflict since this time.
+        #[param(value_type = Option<String>, format = DateTime)]
+        since: Option<UnixNanos> = time,
+        /// The maximum number of artifacts. The default is 100.
+        #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
+        limit: Option<Limit> = Limit::parse,
+    }
 }
 
 /// List the artifacts that have conflicts
@@ -54,17 +67,15 @@ pub(super) async fn get_conflicts(State(app): State<App>, request: Request) -> R
     get,
     path = "/conflicts",
     tag = "projections",
-    params(
-        ("since" = Option<String>, Query, format = DateTime, description = "Only artifacts that have got a conflict since this time."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of artifacts. The default is 100."),
-    ),
+    params(Recent),
     responses((status = 200, description = "The artifacts.", body = ConflictList), OfListing),
 )]
-pub(super) async fn list_conflicts(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let tenant = app.authorize_projections(&head.headers)?.tenant;
-    let query = Query::parse(&head.uri, &["since", "limit"])?;
-    let limit = page::limit(&query)?;
-    let since = query.parsed("since", time)?;
+pub(super) async fn list_conflicts(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    Query(Recent { since, limit }): Query<Recent>,
+) -> Result<Response, ApiError> {
+    let limit = Limit::or_default(limit);
     let of_refs =
         app.indexes.artifacts.read(&app.projections, &tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
     let mut candidates = of_refs.await?;

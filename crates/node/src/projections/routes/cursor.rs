@@ -6,7 +6,7 @@
 use std::pin::pin;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
@@ -17,12 +17,23 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::accepted_write::updated_at;
+use super::artifact_path::ArtifactPath;
 use crate::app::{App, stopped};
 use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::{PREFER, Query, Wait, artifact_in_path, matches_none, preferred_wait, segment_text};
+use crate::http::extract::{
+    PREFER, ProjectionReader, Query, Wait, matches_none, parameters, preferred_wait, segment_text,
+};
 use crate::http::problems::OfCursor;
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED};
+
+parameters! {
+    pub(super) struct Contains in Query {
+        /// A transition that must be visible on this node, even if it does not decide the status.
+        #[param(value_type = Option<String>, min_length = 1, max_length = 128, pattern = "^[ -~]+$")]
+        contains: Option<TransitionId> = TransitionId::parse,
+    }
+}
 
 /// Read the version of an artifact, or wait for a change
 ///
@@ -37,10 +48,8 @@ use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED}
     path = "/projections/{artifact_id}/cursor",
     tag = "projections",
     params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
-        ("contains" = Option<String>, Query, min_length = 1, max_length = 128, pattern = "^[ -~]+$",
-            description = "A transition that must be visible on this node, even if it does not decide the status."),
+        ArtifactPath,
+        Contains,
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "The version that the client already has, in double quotes."),
         ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait, in seconds, at most 50.",
@@ -58,23 +67,18 @@ use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED}
         OfCursor,
     ),
 )]
-pub(super) async fn get_cursor(State(app): State<App>, request: Request<Body>) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let caller = app.authorize_projections(&head.headers)?;
-    let artifact = artifact_in_path(&head.uri)?;
-    let contains = match head.uri.query() {
-        None => None,
-        Some(_) => transition_in_query(&Query::parse(&head.uri, &["contains"])?)?,
-    };
-    let question = Question { app: &app, caller, artifact, contains, headers: &head.headers };
-    match preferred_wait(&head.headers) {
+pub(super) async fn get_cursor(
+    State(app): State<App>,
+    ProjectionReader(caller): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    Query(Contains { contains }): Query<Contains>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let question = Question { app: &app, caller, artifact, contains, headers: &headers };
+    match preferred_wait(&headers) {
         None => question.look().await?.or_else(Unmet::answer),
         Some(wait) => Ok(([(PREFERENCE_APPLIED, wait.applied())], question.wait(wait).await).into_response()),
     }
-}
-
-fn transition_in_query(query: &Query<'_>) -> Result<Option<TransitionId>, ApiError> {
-    query.parsed("contains", TransitionId::parse)
 }
 
 struct Question<'a> {

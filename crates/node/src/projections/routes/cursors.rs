@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
+use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, from_json, read_whole};
+use crate::http::extract::{NoQuery, ProjectionReader, from_json, read_whole};
 use crate::http::problems::OfCursors;
 use crate::http::response::cacheable_json;
 
@@ -27,11 +29,14 @@ const ARTIFACTS_MAX: usize = 1_000;
     request_body(content = CursorsRequest, content_type = "application/json", description = "At most 1 MiB."),
     responses((status = 200, description = "The versions.", body = CursorsAnswer), OfCursors),
 )]
-pub(super) async fn post_cursors(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let caller = app.authorize_projections(&head.headers)?;
-    Query::none(&head.uri)?;
-    let text = read_whole(app.requests.body_memory.of(&caller), &head.headers, body).await?;
+pub(super) async fn post_cursors(
+    State(app): State<App>,
+    ProjectionReader(caller): ProjectionReader,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let text = read_whole(app.requests.body_memory.of(&caller), &headers, body).await?;
     let CursorsRequest { artifact_ids } = from_json(&text)?;
 
     if artifact_ids.len() > ARTIFACTS_MAX {

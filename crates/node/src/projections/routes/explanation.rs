@@ -1,6 +1,6 @@
 //! `GET /projections/{artifact_id}/explanation`: why an artifact is what it is.
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
@@ -8,10 +8,10 @@ use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, 
 use plimsoll_store::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, Said};
 
+use super::artifact_path::ArtifactPath;
 use crate::app::App;
-use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, artifact_in_path};
+use crate::http::extract::{NoQuery, ProjectionReader};
 use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
@@ -22,14 +22,15 @@ use crate::http::response::cacheable_json;
     get,
     path = "/projections/{artifact_id}/explanation",
     tag = "projections",
-    params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
-    ),
+    params(ArtifactPath),
     responses((status = 200, description = "The explanation.", body = Explained), OfArtifact),
 )]
-pub(super) async fn get_explanation(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (caller, artifact) = read(&app, request)?;
+pub(super) async fn get_explanation(
+    State(app): State<App>,
+    ProjectionReader(caller): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let tenant = &caller.tenant;
     let explained = explanation(&app, tenant, &artifact).await?;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
@@ -49,14 +50,6 @@ pub(super) async fn get_explanation(State(app): State<App>, request: Request) ->
         produced_refs: explanation.refs.iter().map(explained_ref).collect(),
         members: members.iter().map(|there| member(there, token)).collect(),
     }))
-}
-
-pub(super) fn read(app: &App, request: Request) -> Result<(Caller, ArtifactId), ApiError> {
-    let (head, _) = request.into_parts();
-    let caller = app.authorize_projections(&head.headers)?;
-    let artifact = artifact_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
-    Ok((caller, artifact))
 }
 
 /// The token of an artifact, and why it is what it is; `None` where it is not projected here. The two are of one moment

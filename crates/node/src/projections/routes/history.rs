@@ -1,16 +1,18 @@
 //! `GET /projections/{artifact_id}/transitions`.
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage};
 
+use super::artifact_path::ArtifactPath;
 use super::projection;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, artifact_in_path};
-use crate::http::page::{self, List};
+use crate::http::extract::{ProjectionReader, Query};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
@@ -28,21 +30,17 @@ const PAGE_REFS: usize = 2_048;
     get,
     path = "/projections/{artifact_id}/transitions",
     tag = "projections",
-    params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-    ),
+    params(ArtifactPath, Paging),
     responses((status = 200, description = "A page of the history.", body = HistoryPage), OfArtifact),
 )]
-pub(super) async fn get_history(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let tenant = app.authorize_projections(&head.headers)?.tenant;
-    let artifact = artifact_in_path(&head.uri)?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let limit = page::limit(&query)?;
-    let mut before = page::page(&query, List::History, |name| Timestamp::parse(name).ok())?;
+pub(super) async fn get_history(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let limit = paging.limit();
+    let mut before = paging.after(List::History, |name| Timestamp::parse(name).ok())?;
     let mut items: Vec<HistoryEntry> = Vec::new();
     let mut refs = 0;
     loop {

@@ -1,21 +1,31 @@
 //! `GET /projections`, and the statuses that it can be filtered by.
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_store::projection::Summary;
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
-use crate::http::page::{self, List};
+use crate::http::extract::{NoQuery, ProjectionReader, Query, any_text, parameters};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::OfListing;
 use crate::http::response::cacheable_json;
 use crate::http::search_text::SearchText;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
+
+parameters! {
+    pub(super) struct Filters in Query {
+        /// Only artifacts with this status.
+        #[param(value_type = Option<String>, min_length = 1, max_length = 64)]
+        status: Option<Status> = Status::parse,
+        /// Only artifacts whose id contains this text, in any letter case.
+        search: Option<String> = any_text,
+    }
+}
 
 /// List artifacts
 ///
@@ -25,23 +35,17 @@ use crate::projections::artifact_index::LIST_WAIT_MAX;
     get,
     path = "/projections",
     tag = "projections",
-    params(
-        ("status" = Option<String>, Query, min_length = 1, max_length = 64,
-            description = "Only artifacts with this status."),
-        ("search" = Option<String>, Query, description = "Only artifacts whose id contains this text, in any letter case."),
-        ("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "The maximum number of items. The default is 100."),
-        ("page" = Option<String>, Query, description = "The `next` of the previous page."),
-    ),
+    params(Filters, Paging),
     responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfListing),
 )]
-pub(super) async fn list_projections(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let tenant = app.authorize_projections(&head.headers)?.tenant;
-    let query = Query::parse(&head.uri, &["status", "search", "limit", "page"])?;
-    let limit = page::limit(&query)?;
-    let after = page::page(&query, List::Projections, |name| ArtifactId::parse(name).ok())?;
-    let status = query.parsed("status", Status::parse)?;
-    let search = SearchText::of(&query);
+pub(super) async fn list_projections(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    Query((Filters { status, search }, paging)): Query<(Filters, Paging)>,
+) -> Result<Response, ApiError> {
+    let limit = paging.limit();
+    let after = paging.after(List::Projections, |name| ArtifactId::parse(name).ok())?;
+    let search = SearchText::new(search.as_deref());
     let page = app.projections.search(&tenant, |id| search.matches(id), status.as_ref(), after.as_ref(), limit).await?;
     let body = ProjectionPage {
         items: page.items.into_iter().map(summary).collect(),
@@ -59,9 +63,11 @@ pub(super) async fn list_projections(State(app): State<App>, request: Request) -
     tag = "projections",
     responses((status = 200, description = "The statuses.", body = NameList), OfListing),
 )]
-pub(super) async fn list_statuses(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let tenant = app.authorize_projections(&head.headers)?.tenant;
-    Query::none(&head.uri)?;
+pub(super) async fn list_statuses(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let statuses = app.indexes.artifacts.read(&app.projections, &tenant, LIST_WAIT_MAX, |index| {
         index.statuses().iter().map(ToString::to_string).collect()
     });

@@ -1,16 +1,18 @@
 //! `GET /projections/{artifact_id}`.
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::header;
+use http::{HeaderMap, header};
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_wire::http::v1;
 
 use super::accepted_write::updated_at;
+use super::artifact_path::ArtifactPath;
 use super::cursor;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, artifact_in_path, matches_none};
+use crate::http::extract::{NoQuery, ProjectionReader, matches_none};
 use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
@@ -24,8 +26,7 @@ use crate::http::response::cacheable_json;
     path = "/projections/{artifact_id}",
     tag = "projections",
     params(
-        ("artifact_id" = String, Path, min_length = 1, max_length = 256, description = "The id of the artifact, percent-encoded.",
-            example = "spec-login-flow"),
+        ArtifactPath,
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "The version that the client already has, in double quotes."),
     ),
@@ -37,13 +38,15 @@ use crate::http::response::cacheable_json;
         OfArtifact,
     ),
 )]
-pub(super) async fn get_projection(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, _) = request.into_parts();
-    let tenant = app.authorize_projections(&head.headers)?.tenant;
-    let artifact = artifact_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn get_projection(
+    State(app): State<App>,
+    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ArtifactPath { artifact_id: artifact }: ArtifactPath,
+    _: NoQuery,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
     if let Some(cursor) = app.projections.cursor(&tenant, &artifact).await?
-        && matches_none(&head.headers, &cursor.text)?
+        && matches_none(&headers, &cursor.text)?
     {
         return Ok(cursor::not_modified(&cursor.text));
     }

@@ -10,7 +10,7 @@ use plimsoll_wire::http::v1::{Accepted, PostTransition};
 use super::{accepted_write, cursor, submitting};
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, acknowledgements, expectation, read_whole, submission};
+use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};
 use crate::http::problems::OfTransition;
 use crate::http::response::json;
 
@@ -71,7 +71,7 @@ struct Intent {
 async fn read(app: &App, request: Request) -> Result<Intent, ApiError> {
     let (head, body) = request.into_parts();
     let tenant = app.authorize_write(&head.headers)?;
-    Query::none(&head.uri)?;
+    NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let expectation = expectation(&head.headers)?;
     let text = read_whole(app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;

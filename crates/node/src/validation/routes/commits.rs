@@ -2,19 +2,20 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
+use http::Uri;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::{PREFIX, PageParameters, QueueParameter, ReadHeaders, begin_read, segment, tagged};
+use super::QueuePath;
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{Query, segment_text};
+use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::Reading;
-use crate::http::page::{self, List};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::OfLedgerRead;
+use crate::http::tagged_reads::TaggedReading;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::views;
 
@@ -27,19 +28,23 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
     get,
     path = "/validation/queues/{queue}/commits",
     tag = "validation",
-    params(QueueParameter, PageParameters, ReadHeaders),
+    params(QueuePath, Paging, TaggedReading),
     responses(
         (status = 200, description = "A page of the list, newest first.", body = v1::ValidationCommitPage),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn list_commits(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let limit = page::limit(&query)?;
+pub(super) async fn list_commits(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let limit = paging.limit();
     let floor = reading.epochs()?.floor();
-    let before = page::numbered(&query, List::Commits, |_| floor)?;
+    let before = paging.after_number(List::Commits, |_| floor)?;
     let page = queue.read(|state| {
         let line = state.queue()?.and_then(|queue| queue.line);
         let (first, end) = line.map_or((0, 0), |line| (line.first.number(), line.last.next().number()));
@@ -50,7 +55,14 @@ pub(super) async fn list_commits(State(app): State<App>, head: Parts) -> Result<
         let last = items.last().map(|last| last.position).filter(|last| *last > first);
         Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode_numbered(List::Commits, last, floor)) })
     });
-    tagged(&reading, &head, &page.await?)
+    reading.tagged(&page.await?)
+}
+
+parameters! {
+    pub(super) struct CommitPath in Path {
+        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        commit: String = any_text,
+    }
 }
 
 /// Read a commit
@@ -60,23 +72,31 @@ pub(super) async fn list_commits(State(app): State<App>, head: Parts) -> Result<
     get,
     path = "/validation/queues/{queue}/commits/{commit}",
     tag = "validation",
-    params(
-        QueueParameter,
-        ("commit" = String, Path, description = "The id of a commit, 7 or more of its first digits, or a URI that ends in the id."),
-        ReadHeaders,
-    ),
+    params(QueuePath, CommitPath, TaggedReading),
     responses(
         (status = 200, description = "The commit.", body = v1::ValidationCommit),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_commit(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    Query::none(&head.uri)?;
-    let commit = resolve(&reading, queue, "commit", &segment_text(segment(&head.uri, 2)).unwrap_or_default())?;
+pub(super) async fn get_commit(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    CommitPath { commit }: CommitPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let commit = resolve(&reading, queue, "commit", &commit)?;
     let found = queue.read(|state| state.location(&commit)?.map_or(Ok(None), |at| views::commit(state, at.position)));
-    tagged(&reading, &head, &found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
+    reading.tagged(&found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
+}
+
+parameters! {
+    pub(super) struct Contains in Query {
+        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        contains: String = any_text,
+    }
 }
 
 /// Find the earliest green commit that contains a commit
@@ -86,25 +106,32 @@ pub(super) async fn get_commit(State(app): State<App>, head: Parts) -> Result<Re
     get,
     path = "/validation/queues/{queue}/green",
     tag = "validation",
-    params(
-        QueueParameter,
-        ("contains" = String, Query, description = "The id of a commit, 7 or more of its first digits, or a URI that ends in the id."),
-        ReadHeaders,
-    ),
+    params(QueuePath, Contains, TaggedReading),
     responses(
         (status = 200, description = "The green commit, if there is one yet.", body = v1::NearestGreen),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_green(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    let query = Query::parse(&head.uri, &["contains"])?;
-    let commit = resolve(&reading, queue, "contains", query.required("contains")?)?;
+pub(super) async fn get_green(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    Query(Contains { contains }): Query<Contains>,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let commit = resolve(&reading, queue, "contains", &contains)?;
     let found =
         queue.read(|state| state.location(&commit)?.map(|at| views::first_green(queue, at.position)).transpose());
     let green = found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?;
-    tagged(&reading, &head, &v1::NearestGreen { green: green.map(|green| views::green(&queue.settings.name, &green)) })
+    reading.tagged(&v1::NearestGreen { green: green.map(|green| views::green(&queue.settings.name, &green)) })
+}
+
+parameters! {
+    pub(super) struct Explained in Query {
+        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        commit: Option<String> = any_text,
+    }
 }
 
 /// Explain why a commit is not green
@@ -114,25 +141,27 @@ pub(super) async fn get_green(State(app): State<App>, head: Parts) -> Result<Res
     get,
     path = "/validation/queues/{queue}/why",
     tag = "validation",
-    params(
-        QueueParameter,
-        ("commit" = Option<String>, Query, description = "The id of a commit, 7 or more of its first digits, or a URI that ends in the id."),
-        ReadHeaders,
-    ),
+    params(QueuePath, Explained, TaggedReading),
     responses(
         (status = 200, description = "The explanation.", body = v1::ValidationWhy),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_why(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    let commit = match Query::parse(&head.uri, &["commit"])?.get("commit") {
+pub(super) async fn get_why(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    Query(Explained { commit }): Query<Explained>,
+    uri: Uri,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let commit = match commit.as_deref() {
         Some(text) => resolve(&reading, queue, "commit", text)?,
         None => head_of(queue.state().await?).map_err(|error| reading.aged(error))?,
     };
-    let path = format!("{PREFIX}{}", segment(&head.uri, 0));
-    tagged(&reading, &head, &queue.read(|state| views::why(queue, state, &commit, &path)).await?)
+    let queue_path = uri.path().trim_end_matches("why").trim_end_matches('/');
+    reading.tagged(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?)
 }
 
 fn head_of(queue: Queue) -> Result<CommitId, ApiError> {
@@ -144,7 +173,7 @@ fn head_of(queue: Queue) -> Result<CommitId, ApiError> {
 }
 
 /// The commit that a client names by its id, a URI, or its first digits.
-fn resolve(reading: &Reading<'_>, queue: &QueueHandle, field: &str, text: &str) -> Result<CommitId, ApiError> {
+fn resolve(reading: &Reading, queue: &QueueHandle, field: &str, text: &str) -> Result<CommitId, ApiError> {
     let rule = "must be a commit id, 7 or more of its first digits, or a URI that ends in /<commit id>";
     if let Ok(commit) = CommitId::parse(text) {
         return Ok(commit);

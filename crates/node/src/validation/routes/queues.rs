@@ -3,19 +3,20 @@
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
+use http::HeaderMap;
 use http::request::Parts;
 use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
-use super::{PageParameters, QueueParameter, ReadHeaders, begin_read, queue_in_path, tagged};
+use super::QueuePath;
 use crate::app::App;
-use crate::http::access::Scope;
 use crate::http::error::ApiError;
-use crate::http::extract::{Query, read_optional};
-use crate::http::ledger::{Reading, Writing};
-use crate::http::page::{self, List};
+use crate::http::extract::{NoQuery, Query, read_optional};
+use crate::http::ledger::{AdminWriting, Writing};
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::{OfIngest, OfLedgerRead, OfQueueWrite};
 use crate::http::response::json;
+use crate::http::tagged_reads::TaggedReading;
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::views;
@@ -25,17 +26,19 @@ use crate::validation::views;
     get,
     path = "/validation/queues",
     tag = "validation",
-    params(PageParameters, ReadHeaders),
+    params(Paging, TaggedReading),
     responses(
         (status = 200, description = "A page of the list.", body = v1::ValidationQueuePage),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn list_queues(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let reading = Reading::begin(&app, &head.headers).await?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let (limit, after) = (page::limit(&query)?, page::page(&query, List::Queues, |name| QueueName::parse(name).ok())?);
+pub(super) async fn list_queues(
+    State(app): State<App>,
+    reading: TaggedReading,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let (limit, after) = (paging.limit(), paging.after(List::Queues, |name| QueueName::parse(name).ok())?);
     let queues: Vec<_> =
         app.queues.of(&reading.tenant).filter(|queue| Some(&queue.settings.name) > after.as_ref()).collect();
     let mut items = Vec::new();
@@ -43,7 +46,7 @@ pub(super) async fn list_queues(State(app): State<App>, head: Parts) -> Result<R
         items.push(queue.read(|state| views::queue(queue, state)).await?);
     }
     let next = items.last().filter(|_| queues.len() > limit).map(|last| page::encode(List::Queues, &last.name));
-    tagged(&reading, &head, &v1::ValidationQueuePage { items, next })
+    reading.tagged(&v1::ValidationQueuePage { items, next })
 }
 
 /// Read a queue
@@ -53,17 +56,21 @@ pub(super) async fn list_queues(State(app): State<App>, head: Parts) -> Result<R
     get,
     path = "/validation/queues/{queue}",
     tag = "validation",
-    params(QueueParameter, ReadHeaders),
+    params(QueuePath, TaggedReading),
     responses(
         (status = 200, description = "The queue.", body = v1::ValidationQueue),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_queue(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    Query::none(&head.uri)?;
-    tagged(&reading, &head, &queue.read(|state| views::queue(queue, state)).await?)
+pub(super) async fn get_queue(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    reading.tagged(&queue.read(|state| views::queue(queue, state)).await?)
 }
 
 /// Pause or resume a queue
@@ -74,17 +81,22 @@ pub(super) async fn get_queue(State(app): State<App>, head: Parts) -> Result<Res
     path = "/validation/queues/{queue}",
     tag = "validation",
     params(
-        QueueParameter,
+        QueuePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies the request for 7 days: a repeated request, at any node, changes nothing."),
     ),
     request_body = v1::PutQueue,
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfQueueWrite),
 )]
-pub(super) async fn put_queue(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let mut writing = Writing::begin_with(&app, &head.headers, Scope::Admin)?;
-    let queue = queue_in_path(&app, &writing.tenant, &head.uri)?;
-    Query::none(&head.uri)?;
+pub(super) async fn put_queue(
+    State(app): State<App>,
+    AdminWriting(mut writing): AdminWriting,
+    path: QueuePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &writing.tenant)?;
     let put: v1::PutQueue = writing.receive_json(&app, &head, body).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
@@ -99,18 +111,23 @@ pub(super) async fn put_queue(State(app): State<App>, head: Parts, body: Body) -
     path = "/validation/queues/{queue}/ingest",
     tag = "validation",
     params(
-        QueueParameter,
+        QueuePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies the request for 7 days: a repeated request, at any node, changes nothing."),
     ),
     request_body = v1::PostIngest,
     responses((status = 200, description = "The request of the head.", body = v1::Ingested), OfIngest),
 )]
-pub(super) async fn post_ingest(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let queue = queue_in_path(&app, &writing.tenant, &head.uri)?;
-    Query::none(&head.uri)?;
-    let v1::PostIngest { force_full } = writing.receive(&app, |room| read_optional(room, &head.headers, body)).await?;
+pub(super) async fn post_ingest(
+    State(app): State<App>,
+    mut writing: Writing,
+    path: QueuePath,
+    _: NoQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &writing.tenant)?;
+    let v1::PostIngest { force_full } = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
     let request = match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await
     {
         Err(QueueError::Submit(error)) => return Err(writing.api_error(error)),

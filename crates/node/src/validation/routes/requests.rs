@@ -2,22 +2,20 @@
 
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use http::request::Parts;
 use http::{HeaderValue, header};
 use plimsoll_domain::ledger::validation::RequestNumber;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::{
-    AttemptParameters, PageParameters, QueueParameter, ReadHeaders, attempt_in_path, begin_read, request_in_path,
-    tagged,
-};
+use super::{AttemptPath, QueuePath, RequestPath};
 use crate::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
-use crate::http::page::{self, List};
+use crate::http::extract::{NoQuery, Query};
+use crate::http::ledger::Reading;
+use crate::http::page::{self, List, Paging};
 use crate::http::problems::OfLedgerRead;
 use crate::http::response::CACHE_CONTROL;
+use crate::http::tagged_reads::TaggedReading;
 use crate::validation::{logs, views};
 
 /// List the requests of a queue
@@ -25,23 +23,27 @@ use crate::validation::{logs, views};
     get,
     path = "/validation/queues/{queue}/requests",
     tag = "validation",
-    params(QueueParameter, PageParameters, ReadHeaders),
+    params(QueuePath, Paging, TaggedReading),
     responses(
         (status = 200, description = "A page of the list, newest first.", body = v1::ValidationRequestPage),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn list_requests(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    let query = Query::parse(&head.uri, &["limit", "page"])?;
-    let before = page::page(&query, List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
-    let (name, limit) = (&queue.settings.name, page::limit(&query)?);
+pub(super) async fn list_requests(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let before = paging.after(List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
+    let (name, limit) = (&queue.settings.name, paging.limit());
     let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));
     let items = found.iter().take(limit).map(|request| views::request(name, request)).collect();
-    tagged(&reading, &head, &v1::ValidationRequestPage { items, next })
+    reading.tagged(&v1::ValidationRequestPage { items, next })
 }
 
 /// Read a request
@@ -49,19 +51,23 @@ pub(super) async fn list_requests(State(app): State<App>, head: Parts) -> Result
     get,
     path = "/validation/queues/{queue}/requests/{request}",
     tag = "validation",
-    params(QueueParameter, ("request" = u64, Path, minimum = 1, description = "The number of the request."), ReadHeaders),
+    params(QueuePath, RequestPath, TaggedReading),
     responses(
         (status = 200, description = "The request.", body = v1::ValidationRequest),
         (status = 304, description = "Nothing has changed."),
         OfLedgerRead,
     ),
 )]
-pub(super) async fn get_request(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    Query::none(&head.uri)?;
-    let number = request_in_path(&head.uri)?;
+pub(super) async fn get_request(
+    State(app): State<App>,
+    reading: TaggedReading,
+    path: QueuePath,
+    RequestPath { request: number }: RequestPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
     let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
-    tagged(&reading, &head, &views::request(&queue.settings.name, &request))
+    reading.tagged(&views::request(&queue.settings.name, &request))
 }
 
 /// Read the log of an attempt
@@ -71,13 +77,18 @@ pub(super) async fn get_request(State(app): State<App>, head: Parts) -> Result<R
     get,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/log",
     tag = "validation",
-    params(QueueParameter, AttemptParameters),
+    params(QueuePath, AttemptPath),
     responses((status = 200, description = "The output.", body = String, content_type = "text/plain"), OfLedgerRead),
 )]
-pub(super) async fn get_log(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
-    let (reading, queue) = begin_read(&app, &head).await?;
-    Query::none(&head.uri)?;
-    let attempt = attempt_in_path(&head.uri)?.read(queue).await?.ok_or_else(|| reading.not_found("attempt"))?;
+pub(super) async fn get_log(
+    State(app): State<App>,
+    reading: Reading,
+    path: QueuePath,
+    attempt: AttemptPath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let attempt = attempt.named().read(queue).await?.ok_or_else(|| reading.not_found("attempt"))?;
     let Some(log) = logs::read(queue, &attempt).await? else {
         let detail =
             "the attempt has no log: the build had no output, or its log was not stored, has expired or was deleted";

@@ -13,10 +13,10 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
 
-use super::{AttemptParameters, QueueParameter, attempt_in_path, queue_in_path};
+use super::{AttemptPath, QueuePath};
 use crate::app::App;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{MediaType, Query, Wait, check_media_type, from_json, preferred_wait, read_up_to};
+use crate::http::extract::{MediaType, NoQuery, Wait, check_media_type, from_json, preferred_wait, read_up_to};
 use crate::http::ledger::Writing;
 use crate::http::problems::OfWorker;
 use crate::http::response::json;
@@ -34,7 +34,7 @@ const BODY_BYTES_MAX: usize = 8 << 20;
     path = "/validation/queues/{queue}/take",
     tag = "validation",
     params(
-        QueueParameter,
+        QueuePath,
         ("Prefer" = Option<String>, Header, example = "wait=30", description = "`wait=<seconds>` delays a 204 until there is work, for up to 50 seconds."),
     ),
     request_body = v1::TakeAttempt,
@@ -44,11 +44,18 @@ const BODY_BYTES_MAX: usize = 8 << 20;
         OfWorker,
     ),
 )]
-pub(super) async fn take_attempt(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let (mut writing, take): (_, v1::TakeAttempt) = receive(&app, &head, body).await?;
+pub(super) async fn take_attempt(
+    State(app): State<App>,
+    mut writing: Writing,
+    path: QueuePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let take: v1::TakeAttempt = receive(&app, &mut writing, &head, body).await?;
     // An idle worker counts as a request that waits, not as a write.
     writing.permit = Some(app.requests.limits.waits.acquire_for(&writing.tenant)?);
-    let worker = worker(&app, &writing, &head.uri, &take.lease)?;
+    let worker = worker(&app, &writing, &path, &take.lease)?;
     let name = Label::new(&take.worker);
     if !(1..=255).contains(&name.as_str().len()) {
         return Err(invalid("worker", "must be a name of 1 to 255 bytes"));
@@ -77,17 +84,25 @@ pub(super) async fn take_attempt(State(app): State<App>, head: Parts, body: Body
     post,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/renew",
     tag = "validation",
-    params(QueueParameter, AttemptParameters),
+    params(QueuePath, AttemptPath),
     request_body = v1::RenewLease,
     responses((status = 204, description = "The lease is renewed."), OfWorker),
 )]
-pub(super) async fn renew_lease(State(app): State<App>, head: Parts, body: Body) -> Result<StatusCode, ApiError> {
-    let (writing, renew): (_, v1::RenewLease) = receive(&app, &head, body).await?;
-    let worker = worker(&app, &writing, &head.uri, &renew.lease)?;
+pub(super) async fn renew_lease(
+    State(app): State<App>,
+    mut writing: Writing,
+    path: QueuePath,
+    attempt: AttemptPath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<StatusCode, ApiError> {
+    let renew: v1::RenewLease = receive(&app, &mut writing, &head, body).await?;
+    let worker = worker(&app, &writing, &path, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
         Renewal { has_started: !renew.preparing, run, output: &renew.output, output_offset: renew.output_offset };
-    worker.renew(attempt_in_path(&head.uri)?, renewal).await?;
+    worker.renew(attempt.named(), renewal).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -98,38 +113,45 @@ pub(super) async fn renew_lease(State(app): State<App>, head: Parts, body: Body)
     post,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish",
     tag = "validation",
-    params(QueueParameter, AttemptParameters),
+    params(QueuePath, AttemptPath),
     request_body = v1::FinishAttempt,
     responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),
 )]
-pub(super) async fn finish_attempt(State(app): State<App>, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let (writing, finish): (_, v1::FinishAttempt) = receive(&app, &head, body).await?;
-    let (worker, path) = (worker(&app, &writing, &head.uri, &finish.lease)?, attempt_in_path(&head.uri)?);
+pub(super) async fn finish_attempt(
+    State(app): State<App>,
+    mut writing: Writing,
+    path: QueuePath,
+    attempt: AttemptPath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let finish: v1::FinishAttempt = receive(&app, &mut writing, &head, body).await?;
+    let worker = worker(&app, &writing, &path, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
             "outcome",
             format_args!("must be one of: {}", AttemptOutcome::ALL.map(AttemptOutcome::name).join(", ")),
         ));
     };
-    worker.finish(path, AttemptEnd::new(outcome, &finish.detail), &finish.output).await?;
-    let request = worker.queue.read(|state| state.known_request(path.request)).await?;
+    worker.finish(attempt.named(), AttemptEnd::new(outcome, &finish.detail), &finish.output).await?;
+    let request = worker.queue.read(|state| state.known_request(attempt.request)).await?;
     Ok(json(&views::request(&worker.queue.settings.name, &request)))
 }
 
-async fn receive<'a, Call: DeserializeOwned>(
-    app: &'a App,
+async fn receive<Call: DeserializeOwned>(
+    app: &App,
+    writing: &mut Writing,
     head: &Parts,
     body: Body,
-) -> Result<(Writing<'a>, Call), ApiError> {
-    let mut writing = Writing::begin(app, &head.headers)?;
-    Query::none(&head.uri)?;
+) -> Result<Call, ApiError> {
     check_media_type(&head.headers, MediaType::Json)?;
     let body = writing.receive(app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
-    Ok((writing, from_json(&body)?))
+    from_json(&body)
 }
 
-fn worker<'a>(app: &'a App, writing: &'a Writing<'_>, uri: &Uri, secret: &str) -> Result<Worker<'a>, ApiError> {
-    let queue = queue_in_path(app, &writing.tenant, uri)?;
+fn worker<'a>(app: &'a App, writing: &'a Writing, path: &QueuePath, secret: &str) -> Result<Worker<'a>, ApiError> {
+    let queue = path.find(app, &writing.tenant)?;
     if let Some(runner) = &queue.runner {
         let detail =
             format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, runner.name());

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
+use http::request::Parts;
 use plimsoll_cluster::blobs::BlobError;
 use plimsoll_domain::ledger::packages::{
     self, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
@@ -14,10 +16,10 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
-use super::{WAITING_MAX, other_offset, present, unreachable, upload_in_path};
+use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
 use crate::app::{App, stopped};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::Query;
+use crate::http::extract::NoQuery;
 use crate::http::ledger::{Writing, ledger_of, not_found};
 use crate::http::problems::OfCompletion;
 use crate::http::response::json;
@@ -40,18 +42,21 @@ const JOINING_RETRY: Duration = Duration::from_secs(1);
     path = "/uploads/{id}/complete",
     tag = "packages",
     params(
-        ("id" = String, Path, description = "The id of the upload.", example = "91b7d2c04e6a3f58"),
+        UploadPath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies the request. The default is the id of the upload."),
     ),
     request_body = v1::CompleteUpload,
     responses((status = 201, description = "The file.", body = v1::PackageFile), OfCompletion),
 )]
-pub(crate) async fn complete_upload(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
-    let mut writing = Writing::begin(&app, &head.headers)?;
-    let id = upload_in_path(&head.uri)?;
-    Query::none(&head.uri)?;
+pub(in crate::packages::routes) async fn complete_upload(
+    State(app): State<App>,
+    mut writing: Writing,
+    UploadPath { id }: UploadPath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
     let asked = Asked::parse(writing.receive_json(&app, &head, body).await?)?;
     app.requests.upload_leases.end(&writing.tenant, id).await;
     let upload = present(&app, &writing.tenant, id).await?;
@@ -107,7 +112,7 @@ pub(crate) async fn complete_upload(State(app): State<App>, request: Request) ->
 }
 
 /// Drops the parts of a completed upload, which the quota would count besides the file. The expiry task drops any that remain.
-async fn drop_parts(writing: &Writing<'_>, upload: UploadId) -> Result<(), ApiError> {
+async fn drop_parts(writing: &Writing, upload: UploadId) -> Result<(), ApiError> {
     let parts = writing.ledger.ledger().parts(&writing.tenant, upload, usize::MAX)?;
     for parts in parts.chunks(DROPPED_AT_ONCE) {
         let parts = parts.iter().map(|(offset, _)| *offset).collect();
