@@ -6,7 +6,7 @@ mod status;
 mod wait;
 mod worker;
 
-use plimsoll_client::wire::http::v1::{PostIngest, PutQueue, ValidationWhy};
+use plimsoll_client::wire::http::v1::{CommitState, PostIngest, PutQueue, ValidationWhy};
 use plimsoll_client::{Client, Consistency, PageQuery};
 
 use self::arguments::QueueArgument;
@@ -79,7 +79,7 @@ async fn why(
 
 /// The command that shows the log of a commit that is not green.
 fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
-    let request = why.request.as_ref().filter(|_| why.log.is_some() && why.reason != "green")?;
+    let request = why.request.as_ref().filter(|_| why.log.is_some() && why.reason() != CommitState::Green)?;
     Some(format!("  See the log: plimsoll validation log {} --request {}", shell_word(queue), request.number))
 }
 

@@ -6,7 +6,7 @@ pub(crate) mod subject;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{WhereStep, Whereabouts};
+use plimsoll_client::wire::http::v1::{StepKind, StepState, WhereStep, Whereabouts};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Consistency};
 
@@ -131,10 +131,9 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
 }
 
 fn label(step: &WhereStep) -> String {
-    match (step.kind.as_str(), step.state.as_str()) {
-        ("merged" | "validated", state) => state.replace('_', " "),
-        ("running", "behind" | "reverted") => "not running".to_owned(),
-        ("running", state) => state.to_owned(),
-        (kind, _) => kind.replace('_', " "),
+    match (step.kind(), step.state()) {
+        (StepKind::Running, StepState::Behind | StepState::Reverted) => "not running".to_owned(),
+        (StepKind::Merged | StepKind::Validated | StepKind::Running, _) => step.state.replace('_', " "),
+        _ => step.kind.replace('_', " "),
     }
 }

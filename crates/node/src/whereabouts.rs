@@ -26,7 +26,6 @@ use plimsoll_wire::http::v1::Whereabouts;
 use self::change::Change;
 use self::lookup::{Lookup, LookupError};
 use self::report::Report;
-pub(crate) use self::report::TRACKED;
 use self::search::{MATCHES_MAX, Match, search};
 
 /// The answer for a text, without its age; `None` if nothing matches.

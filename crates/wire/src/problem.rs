@@ -194,7 +194,7 @@ kinds! {
     Internal = "internal", 500, "The node failed";
     /// The node is starting, catching up or stopping, or has no part in the ledger; `detail` has the reason.
     NotReady = "not-ready", 503, "The node is not ready";
-    /// Directives and packages need a ledger: run `plimsoll ledger init` once.
+    /// Directives, packages, validation and environments need a ledger: run `plimsoll ledger init` once.
     LedgerNotFormed = "ledger-not-formed", 503, "The cluster has no ledger yet";
     /// A member did not agree to form or recover the ledger, or did not respond; `detail` names it.
     MemberDisagrees = "member-disagrees", 503, "A member has not agreed";

@@ -246,7 +246,7 @@ Examples:
   $ plimsoll manifest 7c1e9a530d2f6f6f | jq -r '.files[].relative_path'
   $ plimsoll manifest blake3:013c… --verify site")]
     Manifest(ManifestArguments),
-    /// Show what has happened to directives and packages
+    /// Show the events of the ledger
     ///
     /// Each event is one line: its number, the time, the type, the subject, and the author. The numbers are the same on all nodes, without
     /// gaps.
@@ -255,10 +255,9 @@ Examples:
   $ plimsoll events --follow
   $ plimsoll --output json events --event-type v1.directive.written | jq -r .subject_id")]
     Events(EventsArguments),
-    /// Form and check the ledger, which stores directives and packages
+    /// Form and check the ledger, which stores directives, packages, validation and environments
     ///
-    /// The ledger puts all changes of directives and packages into one order for all nodes. These commands need an API token with the scope
-    /// admin.
+    /// The ledger puts all their changes into one order for all nodes. These commands need an API token with the scope admin.
     #[command(subcommand)]
     Ledger(LedgerCommand),
     /// Show a node and its cluster

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use plimsoll_client::Client;
-use plimsoll_client::wire::http::v1::{ClusterMember, ClusterStatus, LedgerStatus};
+use plimsoll_client::wire::http::v1::{
+    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState,
+};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
-use crate::printer::table::{NOTHING, table};
+use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
 
 /// How often a status that is watched is asked for.
@@ -189,22 +191,17 @@ fn clock(millis: i64) -> String {
     if millis == 0 { "0 ms".to_owned() } else { format!("{millis:+} ms") }
 }
 
-/// A time without the part of a second, which says nothing about a node that was heard of at some time.
-fn to_the_second(time: &str) -> String {
-    time.get(..19).map_or_else(|| time.to_owned(), |whole| format!("{whole}Z"))
-}
-
 fn data(member: &ClusterMember, digest: &str) -> &'static str {
     match &member.digest {
         _ if is_gone(member) => NOTHING,
         None => "unknown",
-        Some(told) if told == digest => "equal",
+        Some(reported) if reported == digest => "equal",
         Some(_) => "differs",
     }
 }
 
 fn is_gone(member: &ClusterMember) -> bool {
-    member.state == "gone"
+    member.state() == MemberState::Gone
 }
 
 /// How the ledger is, in a line.
@@ -213,25 +210,29 @@ pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
     let LedgerStatus { applied, leader, voters, .. } = ledger;
     let voters = voters.len();
     let led = leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    match ledger.state.as_str() {
-        "none" => "no ledger yet, so no directives and packages: form one with `plimsoll ledger init`".to_owned(),
-        "ready" => format!("ledger {id}: {applied} events, {led}, {voters} voters"),
-        "forming" => {
+    match ledger.state() {
+        LedgerState::None => {
+            "no ledger yet, so only statuses can be written: form one with `plimsoll ledger init`".to_owned()
+        }
+        LedgerState::Ready => format!("ledger {id}: {applied} events, {led}, {voters} voters"),
+        LedgerState::Forming => {
             format!("ledger {id}: this node or other voters are still joining it; {applied} events so far")
         }
-        "no_majority" => {
+        LedgerState::NoMajority => {
             format!(
                 "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters} voters) can be reached"
             )
         }
-        "upgrade_needed" => format!("ledger {id}: it has events of a newer version; upgrade this node"),
-        "failed" => format!("ledger {id}: the disk of this node failed; check the log, and restart the node"),
-        "apart" => {
+        LedgerState::UpgradeNeeded => format!("ledger {id}: it has events of a newer version; upgrade this node"),
+        LedgerState::Failed => {
+            format!("ledger {id}: the disk of this node failed; check the log, and restart the node")
+        }
+        LedgerState::Diverged => {
             format!(
                 "ledger {id}: the state on this node differs from that of the other members, so the node does not serve it"
             )
         }
-        state => format!("ledger {id}: {state}"),
+        _ => format!("ledger {id}: {}", ledger.state),
     }
 }
 
@@ -249,7 +250,7 @@ fn github_line(ledger: &LedgerStatus) -> String {
 /// Whether all is well, in a line; what is not, in a line each.
 fn summary(status: &ClusterStatus, differences: &Differences) -> String {
     let present: Vec<&ClusterMember> = status.members.iter().filter(|member| !is_gone(member)).collect();
-    let here = (status.state != "ready").then(|| format!("this node is {}", status.state));
+    let here = (status.state() != NodeState::Ready).then(|| format!("this node is {}", status.state));
     let others = present.iter().filter_map(|member| what_is_wrong(member, status, differences));
     let trouble = status.trouble.as_ref().map(|trouble| format!("this node: {trouble}"));
     let wrong: Vec<String> = here.into_iter().chain(trouble).chain(others).collect();
@@ -263,10 +264,10 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
         ([], 0) => size,
         ([], _) if !differences.0.is_empty() => format!("{size}, with changes in transit"),
         ([], _) => format!("{size}, all equal"),
-        _ if status.state == "leaving" => {
+        _ if status.state() == NodeState::Leaving => {
             format!("{size}; this node is leaving, or has left. Stop it when `plimsoll leave` has finished")
         }
-        ([_], _) if status.state == "catching_up" => {
+        ([_], _) if status.state() == NodeState::CatchingUp => {
             format!("{size}; this node has just started, and is downloading data from the others")
         }
         (wrong, _) => format!("{size}, with problems:\n  {}", wrong.join("\n  ")),
@@ -275,15 +276,15 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
 
 /// What is wrong with a member, by name; `None` if all is well.
 fn what_is_wrong(member: &ClusterMember, status: &ClusterStatus, differences: &Differences) -> Option<String> {
-    let presence = match member.state.as_str() {
-        "alive" if member.connected => None,
-        "alive" => Some("is not connected".to_owned()),
-        state => Some(format!("is {state}")),
+    let presence = match member.state() {
+        MemberState::Alive if member.connected => None,
+        MemberState::Alive => Some("is not connected".to_owned()),
+        _ => Some(format!("is {}", member.state)),
     };
-    let data = match data(member, &status.digest) {
-        "unknown" => Some("has not reported its data yet".to_owned()),
-        "differs" if differences.lasts(member) => Some("has different data".to_owned()),
-        _ => None,
+    let data = match &member.digest {
+        None => Some("has not reported its data yet".to_owned()),
+        Some(digest) if *digest != status.digest && differences.lasts(member) => Some("has different data".to_owned()),
+        Some(_) => None,
     };
     let found: Vec<String> = [presence, data, member.trouble.clone()].into_iter().flatten().collect();
     (!found.is_empty()).then(|| format!("{} in {} {}", member.node_id, member.region, found.join("; ")))

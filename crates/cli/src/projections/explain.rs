@@ -1,7 +1,9 @@
 //! `plimsoll explain`.
 
 use plimsoll_client::Client;
-use plimsoll_client::wire::http::v1::{Conflict, Conflicts, ExplainedRef, Explanation, MemberToken, ProducedRef, Said};
+use plimsoll_client::wire::http::v1::{
+    Conflict, Conflicts, ExplainedRef, Explanation, MemberToken, ProducedRef, RefReason, Said,
+};
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -41,11 +43,11 @@ fn who(said: &Said) -> String {
 }
 
 fn ref_lines(explained: &ExplainedRef) -> [String; 2] {
-    let why = match explained.why.as_str() {
-        "alone" => "no other transition has it",
-        "resolved" => "a resolved ref replaces a pending one",
-        "later" => "the later of two resolutions counts",
-        other => other,
+    let why = match explained.why() {
+        RefReason::Alone => "no other transition has it",
+        RefReason::Resolved => "a resolved ref replaces a pending one",
+        RefReason::Later => "the later of two resolutions counts",
+        _ => &explained.why,
     };
     [format!("ref       {}", ref_text(&explained.stands)), format!("          from {}: {why}", who(&explained.by))]
 }

@@ -2,7 +2,7 @@
 
 use std::iter::once;
 
-use plimsoll_client::wire::http::v1::{ValidationQueue, ValidationRequest};
+use plimsoll_client::wire::http::v1::{Colour, RequestState, ValidationQueue, ValidationRequest};
 use plimsoll_client::{Client, Consistency, PageQuery};
 
 use super::NO_QUEUES;
@@ -32,10 +32,10 @@ async fn print_details(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let mut failed = None;
-    if queue.colour.as_deref() == Some("red") && printer.format() != Format::Json {
+    if queue.colour() == Some(Colour::Red) && printer.format() != Format::Json {
         let requests = client.validation_requests(&queue.name, &PageQuery::default(), consistency).await;
         let requests = requests.map_err(Failure::request(format!("list the requests of {:?}", queue.name)))?;
-        failed = requests.items.into_iter().find(|request| request.state == "failed");
+        failed = requests.items.into_iter().find(|request| request.state() == RequestState::Failed);
     }
     printer.answer(queue, || details(queue, failed.as_ref()))
 }

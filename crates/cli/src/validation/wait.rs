@@ -2,7 +2,7 @@
 //!
 //! Every check needs a quorum. A node that is cut off could call a commit green that a force push has since removed from the branch.
 
-use plimsoll_client::wire::http::v1::{GreenCommit, ValidationWhy};
+use plimsoll_client::wire::http::v1::{CommitState, GreenCommit, RequestState, ValidationRequest, ValidationWhy};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Consistency};
 
@@ -48,13 +48,23 @@ async fn check(
 }
 
 fn gate_of(why: ValidationWhy, arguments: &WaitArguments) -> Result<Gate<GreenCommit>, Failure> {
+    if let Some(green) = why.green {
+        return Ok(Gate::Open(green));
+    }
     // Its own build can still make it green, beside a newer red commit or after `ingest --force-full`.
-    let is_in_progress = why.request.is_some_and(|request| matches!(request.state.as_str(), "accepted" | "processing"));
-    let detail = match (why.green, why.red.filter(|_| !is_in_progress)) {
-        (Some(green), _) => return Ok(Gate::Open(green)),
-        (None, None) => return Ok(Gate::Closed(why.message)),
-        (None, Some(red)) if why.message.contains(short(&red)) => why.message,
-        (None, Some(red)) => format!("{} {} contains it and is red.", why.message, short(&red)),
+    let state = why.request.as_ref().map(ValidationRequest::state);
+    let is_in_progress = matches!(state, Some(RequestState::Accepted | RequestState::Processing));
+    let detail = match why.red.as_ref().filter(|_| !is_in_progress) {
+        None => return Ok(Gate::Closed(why.message)),
+        Some(red) if is_explained(&why, red) => why.message,
+        Some(red) => format!("{} {} contains it and is red.", why.message, short(red)),
     };
     if arguments.fail_on_red { Err(Failure::Red { detail }) } else { Ok(Gate::Closed(detail)) }
+}
+
+/// Whether an explanation covers a commit. For a commit that has no build of its own, it covers the head.
+fn is_explained(why: &ValidationWhy, commit: &str) -> bool {
+    let covers_head = matches!(why.reason(), CommitState::NeverIngested | CommitState::Superseded);
+    why.request.as_ref().is_some_and(|request| request.commit == commit)
+        || (covers_head && why.head.as_deref() == Some(commit))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use plimsoll_client::wire::http::v1::{WhereStep, Whereabouts};
+use plimsoll_client::wire::http::v1::{StepKind, StepState, WaitKind, WhereStep, Whereabouts};
 
 /// A step that a script waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl Goal {
 
     /// Whether a queue that matters is red: one of those waited for, or for an environment all of them.
     pub(super) fn is_red(&self, answer: &Whereabouts) -> bool {
-        let is_red = |step: &WhereStep| step.state == "red";
+        let is_red = |step: &WhereStep| step.state() == StepState::Red;
         match self {
             Self::Green(_) => self.steps(answer).any(is_red),
             Self::Running(_) => Self::Green(None).is_red(answer) && Self::Green(None).steps(answer).all(is_red),
@@ -40,20 +40,18 @@ impl Goal {
     /// Why it is not reached, for people.
     pub(super) fn obstacle(&self, answer: &Whereabouts) -> String {
         let step = self.steps(answer).find(|step| !is_done(step));
-        let comes_first = |kind: &str| match self {
-            Self::Green(_) => matches!(kind, "pull_request" | "merge"),
-            Self::Running(_) => kind != "environment",
+        let comes_first = |kind: WaitKind| match self {
+            Self::Green(_) => matches!(kind, WaitKind::PullRequest | WaitKind::Merge),
+            Self::Running(_) => kind != WaitKind::Environment,
         };
-        let is_about_it = |name: &Option<String>| {
-            step.map_or(name.is_some() && *self == Self::Green(None), |step| step.name == *name)
+        let is_about_it = |name: &Option<String>| match step {
+            Some(step) => step.name == *name,
+            None => name.is_some() && *self == Self::Green(None),
         };
-        match (
-            answer.waiting_for.as_ref().filter(|next| comes_first(&next.kind) || is_about_it(&next.name)),
-            step,
-            self,
-        ) {
+        let next = answer.waiting_for.as_ref().filter(|next| comes_first(next.kind()) || is_about_it(&next.name));
+        match (next, step, self) {
             (Some(next), ..) if next.name.is_some() => next.message.clone(),
-            (Some(next), ..) => next.message.split_once(": ").map_or(&*next.message, |(_, reason)| reason).to_owned(),
+            (Some(next), ..) => next.reason().to_owned(),
             (None, Some(step), Self::Green(_)) => format!("{} is {}", step.message, step.state.replace('_', " ")),
             (None, Some(step), Self::Running(_)) => step.message.clone(),
             (None, None, _) if is_withdrawn(answer) => "its pull request was closed without a merge".to_owned(),
@@ -66,25 +64,25 @@ impl Goal {
 
     fn steps<'a>(&'a self, answer: &'a Whereabouts) -> impl Iterator<Item = &'a WhereStep> {
         let (kind, name) = match self {
-            Self::Green(queue) => ("validated", queue.as_ref()),
-            Self::Running(environment) => ("running", Some(environment)),
+            Self::Green(queue) => (StepKind::Validated, queue.as_ref()),
+            Self::Running(environment) => (StepKind::Running, Some(environment)),
         };
         answer
             .steps
             .iter()
-            .filter(move |step| step.kind == kind && name.is_none_or(|name| step.name.as_ref() == Some(name)))
+            .filter(move |step| step.kind() == kind && name.is_none_or(|name| step.name.as_ref() == Some(name)))
     }
 }
 
 fn is_done(step: &WhereStep) -> bool {
-    matches!(step.state.as_str(), "green" | "running")
+    matches!(step.state(), StepState::Green | StepState::Running)
 }
 
 /// Whether the pull request was closed, or the change was reverted on every branch.
 pub(super) fn is_withdrawn(answer: &Whereabouts) -> bool {
-    let merges = answer.steps.iter().filter(|step| step.kind == "merged");
-    let latest: BTreeMap<_, _> = merges.map(|step| (&step.name, step.state.as_str())).collect();
-    !latest.is_empty() && latest.values().all(|state| matches!(*state, "closed" | "reverted"))
+    let merges = answer.steps.iter().filter(|step| step.kind() == StepKind::Merged);
+    let latest: BTreeMap<_, _> = merges.map(|step| (&step.name, step.state())).collect();
+    !latest.is_empty() && latest.values().all(|state| matches!(state, StepState::Closed | StepState::Reverted))
 }
 
 impl fmt::Display for Goal {

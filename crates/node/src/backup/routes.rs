@@ -98,7 +98,7 @@ async fn get_backup_point(State(app): State<App>, _: BackupReader, _: NoQuery) -
     let (consensus, time) = (ledger_of(&app)?, (app.wall_clock)());
     // A new member is ready for statuses a moment before it has joined the ledger.
     let Some(ledger) = consensus.id() else {
-        let detail = "this node has no ledger yet, so a backup of it would lack directives and packages";
+        let detail = "this node has no ledger yet, so a backup of it would have only statuses";
         return Err(ApiError::new(Kind::LedgerNotFormed, detail).retry_after(Duration::from_secs(5)));
     };
     let mut warning = None;

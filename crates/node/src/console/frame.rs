@@ -1,7 +1,7 @@
 //! Everything around the content of a page: head, navigation, the bar for a node that does not answer, and footer.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use plimsoll_wire::http::v1::NodeList;
+use plimsoll_wire::http::v1::{MemberState, NodeList};
 
 use super::context::Context;
 use super::links::{self, Url};
@@ -103,7 +103,8 @@ impl Frame<'_> {
 
     /// The links keep the scheme of this page: a node knows only host and port of the others.
     fn bar(&self, nodes: Option<&NodeList>) -> Markup {
-        let members = nodes.iter().flat_map(|nodes| &nodes.members).filter(|member| member.state != "gone");
+        let members =
+            nodes.iter().flat_map(|nodes| &nodes.members).filter(|member| member.state() != MemberState::Gone);
         let mut others: Vec<_> = members.filter_map(|member| Some((&member.region, member.http.as_ref()?))).collect();
         others.sort();
         let is_ambiguous = |region: &String| {

@@ -18,17 +18,30 @@ pub(super) fn icon(name: &str) -> Markup {
     html! { svg.icon aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
+/// The state of a commit, as pages show it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Badge {
+    Green,
+    Red,
+    Flaky,
+    Building,
+    Waiting,
+    GivenUp,
+    Cancelled,
+    NeverChecked,
+}
+
 /// The icon and the word for the state of a commit.
-pub(super) fn verdict(state: &str) -> Markup {
+pub(super) fn verdict(state: Badge) -> Markup {
     let (class, symbol, word) = match state {
-        "green" => ("good", "green", "Green"),
-        "red" => ("bad", "red", "Red"),
-        "flaky" => ("odd", "flaky", "Flaky"),
-        "building" => ("busy", "building", "Building"),
-        "waiting" => ("soft", "waiting", "Waiting"),
-        "given_up" => ("odd", "odd", "Given up"),
-        "cancelled" => ("soft", "none", "Cancelled"),
-        _ => ("soft", "none", "Never checked"),
+        Badge::Green => ("good", "green", "Green"),
+        Badge::Red => ("bad", "red", "Red"),
+        Badge::Flaky => ("odd", "flaky", "Flaky"),
+        Badge::Building => ("busy", "building", "Building"),
+        Badge::Waiting => ("soft", "waiting", "Waiting"),
+        Badge::GivenUp => ("odd", "odd", "Given up"),
+        Badge::Cancelled => ("soft", "none", "Cancelled"),
+        Badge::NeverChecked => ("soft", "none", "Never checked"),
     };
     html! { span.verdict.(class) { (icon(symbol)) " " (word) } }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{NodeList, NodeSummary};
+use plimsoll_wire::http::v1::{LedgerState, MemberState, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
 
 use super::context::Context;
@@ -35,7 +35,7 @@ pub(super) struct Region<'a> {
 /// The regions by name. Members that have left do not count.
 pub(super) fn of(nodes: &NodeList) -> Vec<Region<'_>> {
     let mut by_name: BTreeMap<&str, Vec<&NodeSummary>> = BTreeMap::new();
-    for member in nodes.members.iter().filter(|member| member.state != "gone") {
+    for member in nodes.members.iter().filter(|member| member.state() != MemberState::Gone) {
         by_name.entry(&member.region).or_default().push(member);
     }
     let regions = by_name.into_iter().map(|(name, members)| {
@@ -124,12 +124,12 @@ pub(super) fn node_trouble(nodes: &NodeList) -> Option<(&'static str, &'static s
 
 /// Why this node cannot serve the ledger. A cluster without a ledger is not in trouble.
 pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
-    match nodes.ledger_state.as_deref() {
-        Some("ready" | "none") => None,
-        Some("no_majority") => Some("This node has no quorum of the ledger"),
-        Some("forming") => Some("This node is still joining the ledger"),
-        Some("upgrade_needed") => Some("This node needs an upgrade to follow the ledger"),
-        Some("apart") => Some("This node's ledger differs from that of the others"),
+    match nodes.ledger_state() {
+        Some(LedgerState::Ready | LedgerState::None) => None,
+        Some(LedgerState::NoMajority) => Some("This node has no quorum of the ledger"),
+        Some(LedgerState::Forming) => Some("This node is still joining the ledger"),
+        Some(LedgerState::UpgradeNeeded) => Some("This node needs an upgrade to follow the ledger"),
+        Some(LedgerState::Diverged) => Some("This node's ledger differs from that of the others"),
         _ => Some("This node's copy of the ledger has failed"),
     }
 }
@@ -137,7 +137,7 @@ pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
 /// What that trouble means for the reader.
 pub(super) fn ledger_consequence(context: &Context) -> Markup {
     html! {
-        "Directives, packages and the trunk cannot be changed through it, and "
+        "Directives, packages, the trunk and environments cannot be changed through it, and "
         @match context.nodes.ledger_staleness_ms {
             Some(staleness) => { "their changes of the last " (context.lasting(&context.before(staleness))) " may be missing here." },
             None => "their latest changes may be missing here.",

@@ -114,7 +114,9 @@ pub(crate) fn why(
 ) -> Result<v1::ValidationWhy, LedgerError> {
     let position = state.location(commit)?.map(|location| location.position);
     let nearest = position.map(|position| first_green(queue, position)).transpose()?.flatten();
-    let newest = state.queue()?.and_then(|queue| queue.last_validated);
+    let stored = state.queue()?.unwrap_or_default();
+    let head = stored.head().map(ToString::to_string);
+    let newest = stored.last_validated;
     let red = newest.filter(|newest| nearest.is_none() && position.is_some_and(|position| position <= newest.position));
     let why = validation::why(state, commit, nearest.as_ref())?;
     let has_log = |attempt: &Attempt| attempt.end.as_ref().map_or(queue.runner.is_none(), |end| end.log.is_some());
@@ -125,6 +127,7 @@ pub(crate) fn why(
     Ok(v1::ValidationWhy {
         commit: commit.to_string(),
         reason: why.reason.name().to_owned(),
+        head,
         message: why.sentence,
         request: why.request.map(|latest| request(state.name, &latest)),
         green: nearest.map(|nearest| green(state.name, &nearest)),

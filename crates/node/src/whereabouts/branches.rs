@@ -8,13 +8,12 @@ use plimsoll_domain::ledger::validation::{self, CommitId, LinePosition, QueueNam
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitLine, LineCommit, Presence, RepositoryName, mentions};
 use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::StepState;
 
 use super::change::Change;
 use super::lookup::Lookup;
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 use crate::validation::views::first_green;
-
-pub(super) const GREEN: &str = "green";
 
 /// A change on the branch of one queue.
 pub(super) struct Landing {
@@ -28,7 +27,7 @@ pub(super) struct Landing {
 
 /// The commit whose validation decides about a change.
 pub(super) struct Validation {
-    pub(super) state: &'static str,
+    pub(super) state: StepState,
     pub(super) since: Option<UnixNanos>,
     pub(super) commit: CommitId,
     pub(super) request: Option<RequestNumber>,
@@ -151,7 +150,13 @@ fn validation(
 ) -> Result<Option<Validation>, LedgerError> {
     if let Some(green) = first_green(handle, from)? {
         let (since, request) = (Some(green.verdict.at), Some(green.verdict.request));
-        return Ok(Some(Validation { state: GREEN, since, commit: green.commit, request, explanation: String::new() }));
+        return Ok(Some(Validation {
+            state: StepState::Green,
+            since,
+            commit: green.commit,
+            request,
+            explanation: String::new(),
+        }));
     }
     let queue = state.queue()?.unwrap_or_default();
     let red = queue.last_validated.clone().filter(|last| last.position >= from);
@@ -163,10 +168,10 @@ fn validation(
     let why = validation::why(state, &commit, None)?;
     let since = why.request.as_ref().map(|request| request.state_since);
     let (name, since) = match (why.reason, red) {
-        (Reason::Building, _) => ("building", since),
-        (Reason::Paused | Reason::WaitingForSlot | Reason::WaitingForRunner, _) => ("waiting", since),
-        (_, Some(red)) => ("red", Some(red.verdict.at)),
-        (_, None) => ("never_checked", None),
+        (Reason::Building, _) => (StepState::Building, since),
+        (Reason::Paused | Reason::WaitingForSlot | Reason::WaitingForRunner, _) => (StepState::Waiting, since),
+        (_, Some(red)) => (StepState::Red, Some(red.verdict.at)),
+        (_, None) => (StepState::NeverChecked, None),
     };
     let request = why.request.map(|request| request.number);
     Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence }))

@@ -7,6 +7,7 @@ use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
 use super::branches::Landing;
@@ -140,27 +141,30 @@ impl Delivery<'_> {
         let commit = CommitRef::at_end_of(current.subject.as_str());
         let runs = format!("it runs {}", commit.as_ref().map_or(current.subject.as_str(), CommitRef::short));
         let (state, need) = match containment {
-            Containment::Contains => ("running", None),
-            Containment::Behind(1) => ("behind", Some((Need::Environment, format!("{runs}, 1 commit older")))),
+            Containment::Contains => (StepState::Running, None),
+            Containment::Behind(1) => (StepState::Behind, Some((Need::Environment, format!("{runs}, 1 commit older")))),
             Containment::Behind(commits) => {
-                ("behind", Some((Need::Environment, format!("{runs}, {commits} commits older"))))
+                (StepState::Behind, Some((Need::Environment, format!("{runs}, {commits} commits older"))))
             }
-            Containment::Reverted => ("reverted", Some((Need::Environment, format!("{runs}, which has the revert")))),
+            Containment::Reverted => {
+                (StepState::Reverted, Some((Need::Environment, format!("{runs}, which has the revert"))))
+            }
             Containment::Unknown => {
                 let queues: Vec<&str> = self.landings.iter().map(|landing| landing.queue.as_str()).collect();
                 let reason = format!("{runs}, which is not a known commit of {}", queues.join(" or "));
-                ("unknown", Some((Need::AnotherEnvironment, reason)))
+                (StepState::Unknown, Some((Need::AnotherEnvironment, reason)))
             }
         };
-        let (since, message) = match need {
+        let (since, message) = match &need {
             Some((need, reason)) => {
-                report.wait_for(need, Some(name.as_str()), &reason);
+                report.wait_for(*need, Some(name.as_str()), reason);
                 (None, format!("{name}: {reason}"))
             }
             None => (self.running_since(environment)?, name.to_string()),
         };
-        let step = report.add("running", state, since, message);
+        let step = report.add(StepKind::Running, state, since, message);
         (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
+        step.reason = need.map(|(_, reason)| reason);
         step.commit = commit.map(|commit| commit.digits().to_owned());
         let package =
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
@@ -192,10 +196,10 @@ impl Delivery<'_> {
 fn add_package(package: &Package, report: &mut Report) {
     let digest = package.finalized.as_ref().map(|finalized| finalized.manifest_digest.to_string());
     let (state, at, detail) = match package.finalized.as_ref().zip(digest.as_ref()) {
-        Some((finalized, digest)) => ("finalized", finalized.at, format!("{} {digest:.11}…", package.id)),
-        None => ("open", package.created_at, "is not finalized".to_owned()),
+        Some((finalized, digest)) => (StepState::Finalized, finalized.at, format!("{} {digest:.11}…", package.id)),
+        None => (StepState::Open, package.created_at, "is not finalized".to_owned()),
     };
-    let step = report.add("packaged", state, Some(at), format!("{} {detail}", package.name));
+    let step = report.add(StepKind::Packaged, state, Some(at), format!("{} {detail}", package.name));
     (step.name, step.package_id) = (Some(package.name.to_string()), Some(package.id.to_string()));
     step.manifest_digest = digest;
     step.commit = CommitRef::at_end_of(package.subject.as_str()).map(|commit| commit.digits().to_owned());

@@ -2,13 +2,12 @@
 
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::{StepKind, StepState};
 
-use super::branches::{Branches, GREEN, Landing, Validation};
+use super::branches::{Branches, Landing, Validation};
 use super::change::Change;
 use super::lookup::Lookup;
 use super::report::{Need, Report};
-
-const MERGED: &str = "merged";
 
 /// Returns the branches that the change is on, or was.
 pub(super) async fn add_steps(
@@ -32,9 +31,13 @@ fn add_merges(landings: &[Landing], report: &mut Report) {
         let (first, last) = (presence.first(), presence.last());
         report.title.get_or_insert_with(|| first.title.to_string());
         for (commit, has_it) in presence.turns() {
-            let state = if has_it { MERGED } else { "reverted" };
-            let step =
-                report.add(MERGED, state, Some(commit.committed_at), format!("{} on {queue}", commit.id.short()));
+            let state = if has_it { StepState::Merged } else { StepState::Reverted };
+            let step = report.add(
+                StepKind::Merged,
+                state,
+                Some(commit.committed_at),
+                format!("{} on {queue}", commit.id.short()),
+            );
             (step.name, step.commit) = (Some(queue.to_string()), Some(commit.id.to_string()));
         }
         if is_reverted_everywhere {
@@ -45,12 +48,12 @@ fn add_merges(landings: &[Landing], report: &mut Report) {
 
 fn add_validations(landings: &[Landing], report: &mut Report) {
     let validations = || landings.iter().filter_map(|landing| Some((&landing.queue, landing.validation.as_ref()?)));
-    let is_green_somewhere = validations().any(|(_, validation)| validation.state == GREEN);
+    let is_green_somewhere = validations().any(|(_, validation)| validation.state == StepState::Green);
     for (queue, Validation { state, since, commit, request, explanation }) in validations() {
-        let step = report.add("validated", state, *since, format!("{} on {queue}", commit.short()));
+        let step = report.add(StepKind::Validated, *state, *since, format!("{} on {queue}", commit.short()));
         (step.name, step.commit) = (Some(queue.to_string()), Some(commit.to_string()));
         step.request_id = request.map(|request| request.id(queue));
-        if *state != GREEN {
+        if *state != StepState::Green {
             let need = if is_green_somewhere { Need::AnotherValidation } else { Need::Validation };
             report.wait_for(need, Some(queue.as_str()), explanation.trim_end_matches('.'));
         }
@@ -83,7 +86,7 @@ fn add_pull_request(
     if let Some(repository) = change.repository().filter(|_| queues.is_empty() && has_unnamed_queue()) {
         message = format!("{message} (no queue has repository = \"{repository}\")");
     }
-    report.add(MERGED, state.name(), since, message).commit = commit.map(ToString::to_string);
+    report.add(StepKind::Merged, StepState::of(state.name()), since, message).commit = commit.map(ToString::to_string);
     match (state, queues.first(), commit) {
         (PullRequestState::Open, ..) => report.wait_for(Need::Merge, None, "the pull request is open"),
         (PullRequestState::Merged, Some(queue), Some(commit)) => {

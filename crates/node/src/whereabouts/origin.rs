@@ -3,12 +3,11 @@
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::directives::Directive;
 use plimsoll_store::projection::Whole;
+use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::change::Change;
 use super::lookup::{Lookup, LookupError};
-use super::report::{Need, Report, TRACKED};
-
-const ASKED_FOR: &str = "asked_for";
+use super::report::{Need, Report};
 
 pub(super) async fn add_steps(lookup: &Lookup<'_>, change: &Change, report: &mut Report) -> Result<(), LookupError> {
     let Some(id) = &change.pull_request else { return Ok(()) };
@@ -18,7 +17,12 @@ pub(super) async fn add_steps(lookup: &Lookup<'_>, change: &Change, report: &mut
         if report.title.is_none() {
             report.title = ledger.directive(tenant, &directive)?.and_then(|known| known.title).map(String::from);
         }
-        let step = report.add(ASKED_FOR, "frozen", Some(revision.frozen_at), format!("{directive}, revision {number}"));
+        let step = report.add(
+            StepKind::AskedFor,
+            StepState::Frozen,
+            Some(revision.frozen_at),
+            format!("{directive}, revision {number}"),
+        );
         (step.name, step.revision) = (Some(directive.into()), Some(number.number()));
     }
     for (id, artifact) in lookup.artifacts_of(id).await? {
@@ -31,7 +35,7 @@ pub(super) async fn add_steps(lookup: &Lookup<'_>, change: &Change, report: &mut
 pub(super) fn add_draft(directive: &Directive, report: &mut Report) {
     let id = directive.id.to_string();
     report.title = directive.title.clone().map(String::from);
-    let step = report.add(ASKED_FOR, "draft", Some(directive.written_at), id.clone());
+    let step = report.add(StepKind::AskedFor, StepState::Draft, Some(directive.written_at), id.clone());
     step.name = Some(id);
     report.wait_for(Need::PullRequest, None, "the directive has no pull request yet");
 }
@@ -45,6 +49,8 @@ pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whol
 }
 
 fn add_artifact(id: &ArtifactId, Whole { winner, .. }: &Whole, report: &mut Report) {
-    let step = report.add(TRACKED, winner.status.as_str(), Some(winner.stamp.time), format!("{id}: {}", winner.status));
+    let step =
+        report.add(StepKind::Tracked, StepState::Other, Some(winner.stamp.time), format!("{id}: {}", winner.status));
+    step.state = winner.status.to_string();
     step.name = Some(id.to_string());
 }

@@ -2,10 +2,7 @@
 
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{WaitingFor, WhereStep, Whereabouts};
-
-/// The kind of the one step that is not read from the ledger.
-pub(crate) const TRACKED: &str = "tracked";
+use plimsoll_wire::http::v1::{StepKind, StepState, WaitKind, WaitingFor, WhereStep, Whereabouts};
 
 /// Something that a change waits for. The first in this order is named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,8 +27,14 @@ pub(super) struct Report {
 
 impl Report {
     /// Adds a step, and returns it for its further fields.
-    pub(super) fn add(&mut self, kind: &str, state: &str, at: Option<UnixNanos>, message: String) -> &mut WhereStep {
-        let (kind, state, at) = (kind.to_owned(), state.to_owned(), at.map(UnixNanos::to_text));
+    pub(super) fn add(
+        &mut self,
+        kind: StepKind,
+        state: StepState,
+        at: Option<UnixNanos>,
+        message: String,
+    ) -> &mut WhereStep {
+        let (kind, state, at) = (kind.to_string(), state.to_string(), at.map(UnixNanos::to_text));
         self.steps.push_mut(WhereStep { kind, state, at, message, ..WhereStep::default() })
     }
 
@@ -42,14 +45,15 @@ impl Report {
     /// `name` is that of a queue or an environment.
     pub(super) fn wait_for(&mut self, need: Need, name: Option<&str>, reason: &str) {
         let (kind, what) = match need {
-            Need::PullRequest => ("pull_request", "a pull request"),
-            Need::Merge => ("merge", "its merge"),
-            Need::Validation | Need::AnotherValidation => ("validation", "validation"),
-            Need::Package => ("package", "a package"),
-            Need::Environment | Need::AnotherEnvironment => ("environment", "an environment"),
+            Need::PullRequest => (WaitKind::PullRequest, "a pull request"),
+            Need::Merge => (WaitKind::Merge, "its merge"),
+            Need::Validation | Need::AnotherValidation => (WaitKind::Validation, "validation"),
+            Need::Package => (WaitKind::Package, "a package"),
+            Need::Environment | Need::AnotherEnvironment => (WaitKind::Environment, "an environment"),
         };
         let message = format!("{}: {reason}", name.unwrap_or(what));
-        self.needs.push((need, WaitingFor { kind: kind.to_owned(), name: name.map(str::to_owned), message }));
+        let name = name.map(str::to_owned);
+        self.needs.push((need, WaitingFor { kind: kind.to_string(), name, message, reason: Some(reason.to_owned()) }));
     }
 
     /// `None` if there is no step.

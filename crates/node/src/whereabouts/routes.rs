@@ -7,12 +7,13 @@ use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_wire::http::v1;
+use plimsoll_wire::http::v1::StepKind;
 use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::answer;
 use super::lookup::{Lookup, LookupError};
-use super::{TRACKED, answer};
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::error::ApiError;
@@ -63,13 +64,14 @@ async fn get_where(State(app): State<App>, head: Parts) -> Result<Response, ApiE
     })?;
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
     found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
-    for step in found.steps.iter_mut().filter(|step| found.cut_off && step.kind != TRACKED) {
+    for step in found.steps.iter_mut().filter(|step| found.cut_off && step.kind() != StepKind::Tracked) {
         step.staleness_ms = found.staleness_ms;
     }
     Ok(reading.answer(&found))
 }
 
-fn hint(text: &str) -> &'static str {
+/// How to name a change so that it is found, for a text that matches nothing.
+pub(crate) fn hint(text: &str) -> &'static str {
     if PullRequestUrl::parse(text).is_ok()
         || PullRequestName::parse(text).is_some_and(|name| name.repository.as_str().contains('/'))
     {

@@ -11,7 +11,7 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::projection::Whole;
-use plimsoll_wire::http::v1::WhereMatch;
+use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::lookup::{Lookup, LookupError, pull_request_of};
 
@@ -155,19 +155,21 @@ impl Match {
         let (kind, of, message) = match self {
             Self::PullRequest(PullRequestId { name, url, .. }) => {
                 let (name, url) = (name.as_ref().map(ToString::to_string), url.as_ref().map(ToString::to_string));
-                ("pull_request", url.or_else(|| name.clone()).unwrap_or_default(), name.unwrap_or_default())
+                (MatchKind::PullRequest, url.or_else(|| name.clone()).unwrap_or_default(), name.unwrap_or_default())
             }
-            Self::Commit(commit) => ("commit", commit.to_string(), String::new()),
+            Self::Commit(commit) => (MatchKind::Commit, commit.to_string(), String::new()),
             Self::Package(package) => {
                 let message = format!("{} of {}, {:.19}Z", package.name, package.subject, package.created_at.to_text());
-                ("package", format!("package:{}", package.id), message)
+                (MatchKind::Package, format!("package:{}", package.id), message)
             }
             Self::Directive(directive) => {
                 let title = directive.title.as_ref().map(ToString::to_string);
-                ("directive", format!("directive:{}", directive.id), title.unwrap_or_default())
+                (MatchKind::Directive, format!("directive:{}", directive.id), title.unwrap_or_default())
             }
-            Self::Artifact(id, artifact) => ("artifact", format!("artifact:{id}"), artifact.winner.status.to_string()),
+            Self::Artifact(id, artifact) => {
+                (MatchKind::Artifact, format!("artifact:{id}"), artifact.winner.status.to_string())
+            }
         };
-        WhereMatch { kind: kind.to_owned(), of, message }
+        WhereMatch { kind: kind.to_string(), of, message }
     }
 }

@@ -10,6 +10,7 @@ mod ledger;
 mod overview;
 mod packages;
 mod produced_ref;
+mod states;
 mod validation;
 mod whereabouts;
 
@@ -35,6 +36,11 @@ pub use packages::{
     CompleteUpload, ExtendRetention, FinalizePackage, HoldPackage, ManifestFile, ManifestPackage, NewPackageFile,
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
     PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
+};
+use states::typed_fields;
+pub use states::{
+    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, LedgerState, MatchKind, MemberState, NodeState,
+    OutcomeReason, PullRequestState, RefReason, RequestState, RunnerKind, StepKind, StepState, Strategy, WaitKind,
 };
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
@@ -234,6 +240,7 @@ pub struct ExplainedRef {
     pub by: Said,
     /// `alone`: no other transition names it; `resolved`: a resolved ref wins over a pending one; `later`: of two
     /// resolutions the one with the greater stamp counts.
+    #[schema(value_type = RefReason)]
     pub why: String,
 }
 
@@ -260,6 +267,7 @@ pub struct ClusterStatus {
     /// Its region.
     pub region: String,
     /// The state of the node: `starting`, `catching_up`, `ready`, `clock_fenced`, `read_only` or `leaving`.
+    #[schema(value_type = NodeState)]
     pub state: String,
     /// The number of facts on this node: transitions and tombstones of all tenants.
     pub facts: u64,
@@ -294,6 +302,7 @@ pub struct ClusterMember {
     /// Its region.
     pub region: String,
     /// `alive`, `suspect` or `down`, according to the failure detector; `gone` if it has left or was removed.
+    #[schema(value_type = MemberState)]
     pub state: String,
     /// Its address for clients: host and port.
     pub http: String,
@@ -479,4 +488,10 @@ impl ProducedRef {
             },
         }
     }
+}
+
+typed_fields! {
+    ExplainedRef.why: RefReason;
+    ClusterStatus.state: NodeState;
+    ClusterMember.state: MemberState;
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use futures_util::future::join_all;
-use plimsoll_client::wire::http::v1::ClusterStatus;
+use plimsoll_client::wire::http::v1::{ClusterStatus, MemberState, NodeState};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -34,7 +34,7 @@ impl Equal {
 
 /// Waits until every node is connected to all others and ready.
 pub(super) async fn joined(sites: &[Site]) -> Result<(), Failure> {
-    let is_joined = |status: &ClusterStatus| status.state == "ready" && connected(status) + 1 >= sites.len();
+    let is_joined = |status: &ClusterStatus| status.state() == NodeState::Ready && connected(status) + 1 >= sites.len();
     let is_settled = |statuses: &[ClusterStatus]| is_one_gone(statuses) || statuses.iter().all(is_joined);
     let statuses = until(sites, "form a cluster", is_settled).await?;
     if is_one_gone(&statuses) {
@@ -48,7 +48,7 @@ pub(super) async fn joined(sites: &[Site]) -> Result<(), Failure> {
 fn is_one_gone(statuses: &[ClusterStatus]) -> bool {
     let is_here = |node_id: &str| statuses.iter().any(|status| status.node_id == node_id);
     let members = || statuses.iter().flat_map(|status| &status.members);
-    members().any(|member| member.state == "gone" && is_here(&member.node_id))
+    members().any(|member| member.state() == MemberState::Gone && is_here(&member.node_id))
 }
 
 /// Waits until the last node is connected to none of the others.

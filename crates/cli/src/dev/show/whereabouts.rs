@@ -3,7 +3,9 @@
 use std::{fs, io};
 
 use anyhow::{Context as _, anyhow, ensure};
-use plimsoll_client::wire::http::v1::{PostTransition, ProducedRef, PutDirective, PutEnvironment, Whereabouts};
+use plimsoll_client::wire::http::v1::{
+    PostTransition, ProducedRef, PutDirective, PutEnvironment, RequestState, Whereabouts,
+};
 use plimsoll_client::{Consistency, PostOptions, VersionPrecondition};
 use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
@@ -130,7 +132,7 @@ async fn deliver(deploying: &Site, building: &Site, repository: &Repository, num
     repository.merge(CHANGE, 6).await?;
     building.client.report_pull_request(&url_of(number), "merged").await?;
     let request = validate_head(building, repository).await?;
-    ensure!(request.state == "succeeded", "{} is {}", request.id, request.state);
+    ensure!(request.state() == RequestState::Succeeded, "{} is {}", request.id, request.state);
     let folder = tempfile::tempdir()?;
     let site = folder.path().join("site");
     fs::create_dir(&site).and_then(|()| fs::write(site.join("index.html"), "<h1>Log in</h1>\n"))?;

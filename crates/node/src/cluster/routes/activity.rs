@@ -9,7 +9,7 @@ use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
-use plimsoll_wire::http::v1::{Activity, ActivityList};
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList};
 
 use crate::app::App;
 use crate::http::error::ApiError;
@@ -75,7 +75,7 @@ async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<
         let history = app.projections.history(tenant, &artifact, None, 1).await?;
         let Some(Past { transition, stamp }) = history.and_then(|mut page| page.items.pop()) else { continue };
         items.push(Activity {
-            kind: "artifact".to_owned(),
+            kind: ActivityKind::Artifact.to_string(),
             name: artifact.into(),
             state: transition.status.to_string(),
             at: stamp.time.to_text(),

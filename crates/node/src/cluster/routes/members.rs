@@ -10,7 +10,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::NotHex;
-use plimsoll_wire::http::v1::{ClusterMember, ClusterStatus, LedgerStatus};
+use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerStatus, MemberState};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
@@ -38,7 +38,7 @@ pub(super) async fn get_cluster(State(app): State<App>, _: Operator, _: NoQuery)
     let status = ClusterStatus {
         node_id: identity.node.to_string(),
         region: app.region.to_string(),
-        state: state_name(app.cluster.as_ref().map_or(NodeState::Ready, |cluster| cluster.state())).to_owned(),
+        state: shown_state(app.cluster.as_ref().map_or(NodeState::Ready, |cluster| cluster.state())).to_string(),
         facts: facts.count,
         digest: facts.to_string(),
         cluster: app.cluster.as_ref().map(|cluster| cluster.name().to_string()),
@@ -66,28 +66,28 @@ fn ledger_status(ledger: &Consensus, github: &GithubOptions) -> Result<LedgerSta
     })
 }
 
-const fn state_name(state: NodeState) -> &'static str {
+const fn shown_state(state: NodeState) -> v1::NodeState {
     match state {
-        NodeState::Starting => "starting",
-        NodeState::CatchingUp => "catching_up",
-        NodeState::Ready => "ready",
-        NodeState::ClockFenced => "clock_fenced",
-        NodeState::ReadOnly => "read_only",
-        NodeState::Leaving => "leaving",
+        NodeState::Starting => v1::NodeState::Starting,
+        NodeState::CatchingUp => v1::NodeState::CatchingUp,
+        NodeState::Ready => v1::NodeState::Ready,
+        NodeState::ClockFenced => v1::NodeState::ClockFenced,
+        NodeState::ReadOnly => v1::NodeState::ReadOnly,
+        NodeState::Leaving => v1::NodeState::Leaving,
     }
 }
 
 pub(super) fn member(status: MemberStatus) -> ClusterMember {
     let state = match status.liveness {
-        _ if status.is_gone => "gone",
-        Liveness::Alive => "alive",
-        Liveness::Suspect => "suspect",
-        Liveness::Down => "down",
+        _ if status.is_gone => MemberState::Gone,
+        Liveness::Alive => MemberState::Alive,
+        Liveness::Suspect => MemberState::Suspect,
+        Liveness::Down => MemberState::Down,
     };
     ClusterMember {
         node_id: status.member.node.to_string(),
         region: status.member.region.to_string(),
-        state: state.to_owned(),
+        state: state.to_string(),
         http: status.member.http,
         peer: status.member.peer,
         version: status.member.software,

@@ -2,7 +2,9 @@
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{ValidationQueue, ValidationRequest, ValidationRequestPage};
+use plimsoll_wire::http::v1::{
+    AttemptOutcome, Colour, RequestState, ValidationQueue, ValidationRequest, ValidationRequestPage,
+};
 
 use crate::console::api::Read;
 use crate::console::context::Context;
@@ -27,13 +29,13 @@ pub(super) async fn request(context: &Context, queue: &str, id: Option<&str>) ->
 }
 
 pub(super) fn is_red(queue: &ValidationQueue) -> bool {
-    queue.colour.as_deref() == Some("red")
+    queue.colour() == Some(Colour::Red)
 }
 
 pub(super) async fn latest_failure(context: &Context, queue: &ValidationQueue) -> Read<Option<ValidationRequest>> {
     let page: ValidationRequestPage =
         context.api.get(api_url(&queue.name).path("/requests").with("limit", REQUESTS_MAX)).await?;
-    Ok(page.items.into_iter().find(|request| request.state == "failed"))
+    Ok(page.items.into_iter().find(|request| request.state() == RequestState::Failed))
 }
 
 /// `4a13ed1 has failed: exit code 1. Log 1, Log 2`
@@ -43,7 +45,8 @@ pub(super) fn failure(queue: &ValidationQueue, failed: &ValidationRequest) -> Ma
 
 /// `: exit code 1`, of the last build that names a cause.
 pub(super) fn cause(request: &ValidationRequest) -> Markup {
-    let unsuccessful = request.attempts.iter().rev().filter(|attempt| attempt.outcome.as_deref() != Some("succeeded"));
+    let unsuccessful =
+        request.attempts.iter().rev().filter(|attempt| attempt.outcome() != Some(AttemptOutcome::Succeeded));
     let mut details = unsuccessful.filter_map(|attempt| attempt.detail.as_deref());
     html! { @if let Some(detail) = details.next() { ": " bdi { (detail.trim_end_matches('.')) } } }
 }

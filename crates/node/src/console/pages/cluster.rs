@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{ClusterMember, ClusterStatus};
+use plimsoll_wire::http::v1::{ClusterMember, ClusterStatus, LedgerState, MemberState, NodeState};
 
 use crate::console::api::Read;
 use crate::console::context::Context;
@@ -90,10 +90,10 @@ fn ledger_row(context: &Context, status: Option<&ClusterStatus>) -> Markup {
                 @if let Some(trouble) = trouble {
                     p { b { (trouble) } }
                     p { (regions::ledger_consequence(context)) }
-                } @else if context.nodes.ledger_state.as_deref() == Some("none") {
+                } @else if context.nodes.ledger_state() == Some(LedgerState::None) {
                     p { "This cluster has no ledger. Run " code { "plimsoll ledger init" } "." }
                 } @else {
-                    p { "It has a quorum, so directives, packages and the trunk can be changed." }
+                    p { "It has a quorum, so directives, packages, the trunk and environments can be changed." }
                 }
                 @if let Some((reached, voters @ 2..)) = votes { p.soft { (reached) " of " (voters) " voters are reachable from here." } }
             }
@@ -102,7 +102,7 @@ fn ledger_row(context: &Context, status: Option<&ClusterStatus>) -> Markup {
 }
 
 fn is_reached(member: &ClusterMember) -> bool {
-    matches!(member.state.as_str(), "alive" | "suspect")
+    matches!(member.state(), MemberState::Alive | MemberState::Suspect)
 }
 
 fn table(status: &ClusterStatus) -> Markup {
@@ -122,14 +122,14 @@ fn table(status: &ClusterStatus) -> Markup {
                 tbody {
                     tr {
                         (node(&status.node_id, &status.region))
-                        td.odd[status.state != "ready"] { (status.state.replace('_', " ")) (leads(&status.node_id)) }
+                        td.odd[status.state() != NodeState::Ready] { (status.state.replace('_', " ")) (leads(&status.node_id)) }
                         td {} td {} td.number { (words::number(status.facts)) }
                         td.soft { "this node" } td { (status.version) }
                     }
                     @for member in &status.members {
                         tr data-key=(member.node_id) {
                             (node(&member.node_id, &member.region))
-                            td.odd[matches!(member.state.as_str(), "suspect" | "down")] title=[&member.trouble] { (member.state) (leads(&member.node_id)) }
+                            td.odd[matches!(member.state(), MemberState::Suspect | MemberState::Down)] title=[&member.trouble] { (member.state) (leads(&member.node_id)) }
                             td.number { (member.lag_ms.map_or_else(|| "unknown".to_owned(), duration)) }
                             td.number { @if let Some(offset) = member.clock_offset_ms { (offset) " ms" } }
                             td.number { (member.facts.filter(|_| is_reached(member)).map_or_else(|| "unknown".to_owned(), words::number)) }

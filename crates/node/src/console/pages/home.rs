@@ -2,7 +2,9 @@
 
 use futures_util::join;
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{ActivityList, ConflictList, ValidationQueue, ValidationQueuePage};
+use plimsoll_wire::http::v1::{
+    ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, ValidationQueue, ValidationQueuePage,
+};
 
 use super::{artifact, builds, lately};
 use crate::console::api::Read;
@@ -59,7 +61,11 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
 
 /// The pull request that was merged last.
 fn example(activity: &ActivityList) -> Option<&str> {
-    activity.items.iter().find(|item| item.kind == "pull_request" && item.state == "merged").map(|item| &*item.name)
+    activity
+        .items
+        .iter()
+        .find(|item| item.kind() == ActivityKind::PullRequest && item.state() == ActivityState::Merged)
+        .map(|item| &*item.name)
 }
 
 fn first_commands() -> Markup {
@@ -123,7 +129,7 @@ async fn attention(context: &Context) -> Markup {
 /// Adds their rows, and returns the number of all queues.
 async fn red_queues(context: &Context, rows: &mut Vec<Markup>) -> Read<usize> {
     let (mut queues, mut next) = (Vec::<ValidationQueue>::new(), None);
-    while context.nodes.ledger_state.as_deref() != Some("none") {
+    while context.nodes.ledger_state() != Some(LedgerState::None) {
         let page: ValidationQueuePage =
             context.api.get(Url::new(builds::QUEUES).with("limit", 1_000).with_some("page", next)).await?;
         queues.extend(page.items);

@@ -1,7 +1,7 @@
 //! A row in the list of the latest changes.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::Activity;
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
 
 use crate::console::context::Context;
 use crate::console::{links, parts};
@@ -9,33 +9,33 @@ use crate::console::{links, parts};
 pub(super) fn row(context: &Context, item: &Activity) -> Markup {
     let Activity { name, state, .. } = item;
     let (title, commit) = (item.title.as_deref().unwrap_or_default(), item.commit.as_deref().unwrap_or_default());
-    let (what, fact) = match item.kind.as_str() {
-        "artifact" => (
+    let (what, fact) = match item.kind() {
+        ActivityKind::Artifact => (
             "Artifact",
             html! {
                 (parts::link(&links::artifact(name), name)) " " bdi { (state) }
                 @if let Some(url) = &item.pr_url { ", with " (parts::pull_request(url)) }
             },
         ),
-        "directive" => (
+        ActivityKind::Directive => (
             "Directive",
             html! {
                 (parts::link(&links::directive(name), name))
                 @match item.revision {
                     Some(version) => { " frozen as " a href=(links::revision(name, version)) { "v" (version) } },
-                    None if state == "retired" => " retired",
+                    None if item.state() == ActivityState::Retired => " retired",
                     None => " changed",
                 }
             },
         ),
-        "pull_request" => ("Pull request", html! { (parts::pull_request(name)) " " (parts::pill(state)) }),
-        "commit" => {
+        ActivityKind::PullRequest => ("Pull request", html! { (parts::pull_request(name)) " " (parts::pill(state)) }),
+        ActivityKind::Commit => {
             ("Merge", html! { (parts::commit(commit)) " " bdi { (title) } span.soft { " on " bdi { (name) } } })
         }
-        "validation" => {
+        ActivityKind::Validation => {
             ("Trunk", html! { (parts::link(&links::queue(name), name)) " " (state) " at " (parts::commit(commit)) })
         }
-        "package" => (
+        ActivityKind::Package => (
             "Package",
             html! {
                 (parts::link(&links::package(item.package_id.as_deref().unwrap_or_default()), name)) " from " (parts::subject(title))

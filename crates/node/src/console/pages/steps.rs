@@ -1,13 +1,17 @@
 //! The steps of a change, by stage.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{DirectiveRevision, HistoryPage, Package, ValidationCommit, WhereStep, Whereabouts};
+use plimsoll_wire::http::v1::{
+    DirectiveRevision, HistoryPage, Package, PullRequestState, StepKind, StepState, ValidationCommit, WhereStep,
+    Whereabouts,
+};
 
 use super::{artifact, builds, changes};
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
-use crate::console::{parts, words};
+use crate::console::parts::{self, Badge};
+use crate::console::words;
 
 /// The first few directives and artifacts of a change are shown with their changes and their history.
 const DETAILED_MAX: usize = 3;
@@ -30,14 +34,14 @@ impl Stage {
 
     pub(super) fn of(self, found: &Whereabouts) -> impl Iterator<Item = &WhereStep> + Clone {
         let kind = match self {
-            Self::AskedFor => "asked_for",
-            Self::Spec => "tracked",
-            Self::Merge => "merged",
-            Self::Trunk => "validated",
-            Self::Packages => "packaged",
-            Self::Running => "running",
+            Self::AskedFor => StepKind::AskedFor,
+            Self::Spec => StepKind::Tracked,
+            Self::Merge => StepKind::Merged,
+            Self::Trunk => StepKind::Validated,
+            Self::Packages => StepKind::Packaged,
+            Self::Running => StepKind::Running,
         };
-        found.steps.iter().filter(move |step| step.kind == kind)
+        found.steps.iter().filter(move |step| step.kind() == kind)
     }
 
     pub(super) const fn name(self) -> &'static str {
@@ -98,8 +102,9 @@ async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, pla
         comparison = context.api.changes(id, &version.to_string()).await.ok().flatten();
     }
     // A merge that was found on the branch may never have been reported.
-    let is_merged = Stage::Merge.of(found).any(|merge| merge.state == "merged");
-    let state = revision.as_ref().map(|revision| if is_merged { "merged" } else { &revision.pr_state });
+    let is_merged = Stage::Merge.of(found).any(|merge| merge.state() == StepState::Merged);
+    let state =
+        revision.as_ref().map(|revision| if is_merged { PullRequestState::Merged.name() } else { &revision.pr_state });
     let link = links::revision(id, version);
     Ok(html! {
         p { (parts::link(&link, &format!("{id} v{version}"))) @if let Some(state) = state { " " (parts::pill(state)) } }
@@ -123,7 +128,7 @@ fn merge(step: &WhereStep) -> Markup {
     html! {
         @match (&step.commit, &step.name) {
             (Some(commit), Some(queue)) => {
-                @if step.state == "reverted" { "Reverted by " }
+                @if step.state() == StepState::Reverted { "Reverted by " }
                 code { (format!("{commit:.7}")) } " " (parts::copy(commit, &format!("commit {commit:.7}")))
                 " on " (parts::link(&links::queue(queue), queue))
             },
@@ -143,11 +148,21 @@ async fn validation(context: &Context, found: &Whereabouts, step: &WhereStep) ->
             None => None,
         };
     Ok(html! {
-        (parts::verdict(&step.state)) " " (parts::commit(step.commit.as_deref().unwrap_or_default()))
+        (parts::verdict(badge(step.state()))) " " (parts::commit(step.commit.as_deref().unwrap_or_default()))
         " on " (parts::link(&links::queue(queue), queue))
         @if let Some(request) = request { " " span.soft { (builds::logs(queue, &request)) } }
         @if own.is_some_and(|own| own.degree > Some(0.0)) { p.soft { "Its own build failed. This later commit includes it." } }
     })
+}
+
+const fn badge(state: StepState) -> Badge {
+    match state {
+        StepState::Green => Badge::Green,
+        StepState::Red => Badge::Red,
+        StepState::Building => Badge::Building,
+        StepState::Waiting => Badge::Waiting,
+        _ => Badge::NeverChecked,
+    }
 }
 
 async fn packages(context: &Context, found: &Whereabouts) -> Read<Markup> {
@@ -169,6 +184,6 @@ fn running(step: &WhereStep) -> Markup {
     let name = step.name.as_deref().unwrap_or_default();
     html! {
         (parts::external(step.url.as_deref().unwrap_or_default(), name))
-        @if step.state != "running" { bdi.soft { (step.message.strip_prefix(name).unwrap_or_default()) } }
+        @if let Some(reason) = &step.reason { bdi.soft { ": " (reason) } }
     }
 }

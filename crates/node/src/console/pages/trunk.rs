@@ -3,7 +3,8 @@
 use http::StatusCode;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    ValidationCommit, ValidationCommitPage, ValidationQueue, ValidationQueuePage, ValidationRequest, ValidationWhy,
+    Colour, RequestState, ValidationCommit, ValidationCommitPage, ValidationQueue, ValidationQueuePage,
+    ValidationRequest, ValidationWhy,
 };
 
 use super::builds;
@@ -12,6 +13,7 @@ use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::parts;
+use crate::console::parts::Badge;
 
 const QUEUE_ROWS: usize = 25;
 const COMMIT_ROWS: usize = 24;
@@ -62,7 +64,7 @@ async fn queue_row(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
     };
     Ok(html! {
         li {
-            span.what { (parts::verdict(queue.colour.as_deref().unwrap_or_default())) } " " (context.recorded(&queue.name, since).await)
+            span.what { (parts::verdict(badge_of(queue))) } " " (context.recorded(&queue.name, since).await)
             div.fact {
                 p { (parts::link(&links::queue(&queue.name), &queue.name)) @if queue.paused { " " span.pill { "paused" } } }
                 @if let Some(error) = &queue.source_error { p.bad { "The branch cannot be read: " bdi { (error) } } }
@@ -100,10 +102,10 @@ fn commit_row(
     let state = state_of(commit, request);
     let is_last_green = queue.last_green.as_ref().is_some_and(|green| green.commit == commit.commit);
     let remark = match state {
-        "red" => Some("Failed"),
-        "flaky" => Some("Passed after a failure"),
-        "given_up" => Some("No build finished"),
-        "building" => Some("Running"),
+        Badge::Red => Some("Failed"),
+        Badge::Flaky => Some("Passed after a failure"),
+        Badge::GivenUp => Some("No build finished"),
+        Badge::Building => Some("Running"),
         _ => None,
     };
     html! {
@@ -114,7 +116,7 @@ fn commit_row(
                 span {
                     bdi { (commit.title) }
                     @if let Some((remark, request)) = remark.zip(request) {
-                        br; span.soft { (remark) @if state != "building" { (builds::cause(request)) } ". " (builds::logs(&queue.name, request)) }
+                        br; span.soft { (remark) @if state != Badge::Building { (builds::cause(request)) } ". " (builds::logs(&queue.name, request)) }
                     }
                 }
             }
@@ -123,17 +125,25 @@ fn commit_row(
     }
 }
 
-fn state_of(commit: &ValidationCommit, request: Option<&ValidationRequest>) -> &'static str {
+fn badge_of(queue: &ValidationQueue) -> Badge {
+    match queue.colour() {
+        Some(Colour::Green) => Badge::Green,
+        Some(Colour::Red) => Badge::Red,
+        _ => Badge::NeverChecked,
+    }
+}
+
+fn state_of(commit: &ValidationCommit, request: Option<&ValidationRequest>) -> Badge {
     let is_building =
         request.and_then(|request| request.attempts.last()).is_some_and(|attempt| attempt.ended_at.is_none());
-    match (commit.degree, request.map(|request| request.state.as_str())) {
-        (Some(degree), _) if degree > 0.0 => "red",
-        (Some(_), _) if request.is_some_and(|request| request.flaky) => "flaky",
-        (Some(_), _) => "green",
-        (None, Some("processing")) if is_building => "building",
-        (None, Some("accepted" | "processing")) => "waiting",
-        (None, Some("given_up")) => "given_up",
-        (None, Some("cancelled")) => "cancelled",
-        (None, _) => "never_checked",
+    match (commit.degree, request.map(ValidationRequest::state)) {
+        (Some(degree), _) if degree > 0.0 => Badge::Red,
+        (Some(_), _) if request.is_some_and(|request| request.flaky) => Badge::Flaky,
+        (Some(_), _) => Badge::Green,
+        (None, Some(RequestState::Processing)) if is_building => Badge::Building,
+        (None, Some(RequestState::Accepted | RequestState::Processing)) => Badge::Waiting,
+        (None, Some(RequestState::GivenUp)) => Badge::GivenUp,
+        (None, Some(RequestState::Cancelled)) => Badge::Cancelled,
+        (None, _) => Badge::NeverChecked,
     }
 }

@@ -1,7 +1,7 @@
 //! Says how far a change has come, and what it waits for.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{WhereStep, Whereabouts};
+use plimsoll_wire::http::v1::{StepState, WaitKind, WaitingFor, WhereStep, Whereabouts};
 
 use super::builds;
 use super::steps::Stage;
@@ -10,11 +10,11 @@ use crate::console::words;
 
 /// The stage that has the line: the one that the change waits at, or else the last that it has reached.
 pub(super) fn stage(found: &Whereabouts) -> Option<Stage> {
-    match found.waiting_for.as_ref().map(|waiting| waiting.kind.as_str()) {
-        Some("pull_request" | "merge") => Some(Stage::Merge),
-        Some("validation") => Some(Stage::Trunk),
-        Some("package") => Some(Stage::Packages),
-        Some("environment") => Some(Stage::Running),
+    match found.waiting_for.as_ref().map(WaitingFor::kind) {
+        Some(WaitKind::PullRequest | WaitKind::Merge) => Some(Stage::Merge),
+        Some(WaitKind::Validation) => Some(Stage::Trunk),
+        Some(WaitKind::Package) => Some(Stage::Packages),
+        Some(WaitKind::Environment) => Some(Stage::Running),
         _ => Stage::ALL.into_iter().rfind(|stage| stage.of(found).next().is_some()),
     }
 }
@@ -25,20 +25,20 @@ pub(super) fn summary(context: &Context, found: &Whereabouts) -> Markup {
     let merge = Stage::Merge.of(found).last();
     let merged =
         html! { "Merged" @if let Some(at) = merge.and_then(|merge| merge.at.as_deref()) { " " (context.ago(at)) } };
-    let waits = found.waiting_for.as_ref().map(|waiting| waiting.kind.as_str());
+    let waits = found.waiting_for.as_ref().map(WaitingFor::kind);
     html! {
-        @match (waits, merge.map(|merge| merge.state.as_str())) {
-            (Some("pull_request"), _) => "Waiting for a pull request.",
-            (Some("merge"), Some("reverted")) => "Merged, and then reverted.",
-            (Some("merge"), _) => "Waiting for its merge.",
-            (Some("validation"), _) => { (merged) ", and waiting for the trunk." },
-            (Some("package"), _) => { (merged) ", and waiting for a package." },
+        @match (waits, merge.map(WhereStep::state)) {
+            (Some(WaitKind::PullRequest), _) => "Waiting for a pull request.",
+            (Some(WaitKind::Merge), Some(StepState::Reverted)) => "Merged, and then reverted.",
+            (Some(WaitKind::Merge), _) => "Waiting for its merge.",
+            (Some(WaitKind::Validation), _) => { (merged) ", and waiting for the trunk." },
+            (Some(WaitKind::Package), _) => { (merged) ", and waiting for a package." },
             (Some(_), _) if running.is_empty() => "Not running anywhere yet.",
             (Some(_), _) => { "Running in " (running.len()) " of " (running.len() + others.len()) " environments." },
             (None, _) if running.len() == 2 => "Running in both environments.",
             (None, _) if running.len() > 2 => { "Running in all " (running.len()) " environments." },
             (None, _) if running.len() == 1 => { "Running in " bdi { (words::list(&running)) } "." },
-            (None, Some("closed")) => "Closed without a merge.",
+            (None, Some(StepState::Closed)) => "Closed without a merge.",
             (None, Some(_)) => { (merged) ". No later step has been reported." },
             (None, None) => "No later step has been reported.",
         }
@@ -56,31 +56,27 @@ pub(super) fn explanation(context: &Context, found: &Whereabouts, stage: Stage) 
     let awaited = stage.of(found).filter(|step| waiting.name.is_none() || step.name == waiting.name).last();
     let (running, others) = environments(found);
     let headline = html! {
-        @match (stage, awaited.map(|step| step.state.as_str())) {
-            _ if waiting.kind == "pull_request" => "No pull request yet",
-            (Stage::Merge, Some("open")) => { "Open" (lasting(awaited)) ", and not merged" },
-            (Stage::Merge, Some("reverted")) => { "Reverted" (lasting(awaited)) },
+        @match (stage, awaited.map(WhereStep::state)) {
+            _ if waiting.kind() == WaitKind::PullRequest => "No pull request yet",
+            (Stage::Merge, Some(StepState::Open)) => { "Open" (lasting(awaited)) ", and not merged" },
+            (Stage::Merge, Some(StepState::Reverted)) => { "Reverted" (lasting(awaited)) },
             (Stage::Merge, _) => "Not merged",
-            (Stage::Trunk, Some("red")) => { "Red" (lasting(awaited)) },
+            (Stage::Trunk, Some(StepState::Red)) => { "Red" (lasting(awaited)) },
             (Stage::Trunk, _) => { "Waiting" (lasting(Stage::Merge.of(found).last())) },
             (Stage::Running, _) if running.is_empty() => { "Not yet in " bdi { (words::list(&others)) } },
             (Stage::Running, _) => { "In " bdi { (words::list(&running)) } ", not yet in " bdi { (words::list(&others)) } },
             _ => "No package yet",
         }
     };
-    // The message begins with the name of the queue or environment, or with what is awaited.
-    let after_name = waiting.name.as_ref().and_then(|name| waiting.message.strip_prefix(name));
-    let reason =
-        after_name.unwrap_or(&waiting.message).split_once(": ").map_or(&*waiting.message, |(_, reason)| reason);
     // The rows below it already say what each environment runs, and that a pull request is open.
-    let is_news = stage != Stage::Running && awaited.is_none_or(|step| step.state != "open");
-    html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(reason))) } } } }
+    let is_news = stage != Stage::Running && awaited.is_none_or(|step| step.state() != StepState::Open);
+    html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(waiting.reason()))) } } } }
 }
 
 /// The names of the environments that run the change, and of those that do not.
 fn environments(found: &Whereabouts) -> (Vec<&str>, Vec<&str>) {
     let names = |is_running: bool| {
-        let matching = Stage::Running.of(found).filter(move |step| (step.state == "running") == is_running);
+        let matching = Stage::Running.of(found).filter(move |step| (step.state() == StepState::Running) == is_running);
         matching.filter_map(|step| step.name.as_deref()).collect()
     };
     (names(true), names(false))

@@ -2,8 +2,7 @@
 
 use http::StatusCode;
 use maud::html;
-use plimsoll_wire::http::v1::{Projection, Whereabouts};
-use plimsoll_wire::problem::Problem;
+use plimsoll_wire::http::v1::{MatchKind, Projection, Whereabouts};
 
 use super::steps::{self, Stage};
 use super::{artifact, waiting};
@@ -12,13 +11,14 @@ use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::parts;
+use crate::whereabouts::routes::hint;
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let text = context.query.trimmed("q").unwrap_or_default();
     match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
         Ok(found) if found.matches.is_empty() => change(context, &found).await,
         Ok(found) => several(context, text, &found).await,
-        Err(problem) if problem.status == 404 => Ok(nothing(text, &problem)),
+        Err(problem) if problem.status == 404 => Ok(nothing(text)),
         Err(problem) => Err(problem),
     }
 }
@@ -57,7 +57,7 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
 /// An artifact with several pull requests has a page that links to each.
 async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Page> {
     let id = text.strip_prefix("artifact:").unwrap_or(text);
-    if found.matches.iter().all(|one| one.kind == "pull_request")
+    if found.matches.iter().all(|one| one.kind() == MatchKind::PullRequest)
         && let Ok(named) = context.api.get::<Projection>(artifact::api_url(id)).await
         && named.produced_refs.len() >= found.matches.len()
     {
@@ -70,7 +70,7 @@ async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Pag
                 li {
                     span.what { (one.kind.replace('_', " ")) }
                     p.fact {
-                        @if one.kind == "pull_request" && !one.message.is_empty() {
+                        @if one.kind() == MatchKind::PullRequest && !one.message.is_empty() {
                             (parts::link(&links::whereabouts(&one.of), &one.message)) " " bdi.soft { (one.of) }
                         } @else {
                             (parts::link(&links::whereabouts(&one.of), &one.of)) " " bdi.soft { (one.message) }
@@ -83,12 +83,10 @@ async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Pag
     Ok(Page::new(text, main))
 }
 
-fn nothing(text: &str, problem: &Problem) -> Page {
+fn nothing(text: &str) -> Page {
     let lead = html! { "No pull request, commit, spec, package or digest here is called " q { bdi { (text) } } "." };
-    // The first sentence of the API says the same.
-    let hint = problem.detail.split_once(". ").map_or(&*problem.detail, |(_, hint)| hint);
     let help = html! {
-        p { (parts::detail(hint)) }
+        p { (parts::detail(hint(text))) }
         p {
             "Or search for it in the names of " a href=(Url::new(links::ARTIFACTS).with("search", text)) { "artifacts" }
             " and " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."

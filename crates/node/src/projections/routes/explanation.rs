@@ -6,7 +6,7 @@ use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
 use plimsoll_store::projection::PAGE_ROWS_MAX;
-use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, Said};
+use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
 
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
@@ -70,11 +70,11 @@ pub(super) fn said(by: &Decider) -> Said {
 
 fn explained_ref(decided: &DecidedRef) -> ExplainedRef {
     let why = match decided.why {
-        Why::Alone => "alone",
-        Why::Resolved => "resolved",
-        Why::Later => "later",
+        Why::Alone => RefReason::Alone,
+        Why::Resolved => RefReason::Resolved,
+        Why::Later => RefReason::Later,
     };
-    ExplainedRef { stands: stands(decided), by: said(&decided.by), why: why.to_owned() }
+    ExplainedRef { stands: stands(decided), by: said(&decided.by), why: why.to_string() }
 }
 
 pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {

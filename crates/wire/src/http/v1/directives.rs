@@ -4,6 +4,8 @@ use plimsoll_domain::ledger::directives::WriteDraft;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
+use super::states::{PullRequestState, typed_fields};
+
 /// The content of a directive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -148,6 +150,7 @@ pub struct DirectiveRevision {
     #[schema(required = true)]
     pub pr_branch: Option<String>,
     /// The state of the pull request: `open`, `closed` or `merged`.
+    #[schema(value_type = PullRequestState)]
     pub pr_state: String,
     /// Its number among the revisions of the directive: 1, 2, 3, with a gap after a restore.
     #[schema(minimum = 1)]
@@ -219,6 +222,7 @@ pub struct PullRequestReport {
     /// Its URL.
     pub pr_url: String,
     /// `open`, `closed` or `merged`.
+    #[schema(value_type = PullRequestState)]
     pub pr_state: String,
 }
 
@@ -231,10 +235,15 @@ pub struct PutPullRequestState {
     #[schema(max_length = 2048, example = "https://forge.example/acme/web/pull/7")]
     pub pr_url: String,
     /// `open`, `closed` or `merged`. A merged pull request stays merged.
-    #[schema(example = "merged")]
+    #[schema(value_type = PullRequestState, example = "merged")]
     pub pr_state: String,
     /// With `merged`: the full id of the merge commit, of the squashed commit, or of the last commit of a rebase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 40, example = "4f1c2e9d8b7a6c5e4f3a2b1c0d9e8f7a6b5c4d3e")]
     pub merge_commit: Option<String>,
+}
+
+typed_fields! {
+    DirectiveRevision.pr_state: PullRequestState;
+    PullRequestReport.pr_state: PullRequestState;
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::states::{LedgerState, typed_fields};
+
 /// Events of the tenant, in order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct EventPage {
@@ -53,6 +55,7 @@ pub struct LedgerStatus {
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub other_id: Option<String>,
     /// `none`, `forming`, `ready`, `no_majority`, `upgrade_needed`, `failed` or `apart`.
+    #[schema(value_type = LedgerState)]
     pub state: String,
     /// The leader, if there is one.
     #[schema(required = true)]
@@ -86,4 +89,8 @@ pub struct LedgerVerification {
 pub struct LedgerFormed {
     /// Its id: 16 hex digits.
     pub id: String,
+}
+
+typed_fields! {
+    LedgerStatus.state: LedgerState;
 }

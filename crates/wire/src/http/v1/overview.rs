@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Conflict;
+use super::states::{ActivityKind, ActivityState, LedgerState, MemberState, typed_fields};
 
 /// A node, and how current its data is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -21,7 +22,7 @@ pub struct NodeList {
     #[schema(required = true)]
     pub refusal: Option<String>,
     /// `none`, `forming`, `ready`, `no_majority`, `upgrade_needed`, `failed` or `apart`; `null` if the node does not take part.
-    #[schema(required = true)]
+    #[schema(value_type = Option<LedgerState>, required = true)]
     pub ledger_state: Option<String>,
     /// Changes of the ledger that are older than this many milliseconds are here; `null` if the node cannot tell.
     #[schema(required = true)]
@@ -38,6 +39,7 @@ pub struct NodeSummary {
     /// Its region.
     pub region: String,
     /// `alive`, `suspect` or `down`, according to the failure detector; `gone` if it has left or was removed.
+    #[schema(value_type = MemberState)]
     pub state: String,
     /// Its address for clients: host and port. `null` for a request without an API token.
     #[schema(required = true)]
@@ -61,11 +63,13 @@ pub struct ActivityList {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Activity {
     /// `artifact`, `directive`, `pull_request`, `commit`, `validation`, `package` or `environment`.
+    #[schema(value_type = ActivityKind)]
     pub kind: String,
     /// The artifact, the directive, the URL of the pull request, the queue of the commit or validation, the package, or the environment.
     pub name: String,
     /// By kind. `artifact`: its status. `directive`: `written`, `frozen` or `retired`. `pull_request`: `open`, `closed` or `merged`.
     /// `commit`: `pushed`. `validation`: `green` or `red`. `package`: `finalized`. `environment`: `deployed`.
+    #[schema(value_type = ActivityState)]
     pub state: String,
     /// When it happened.
     #[schema(format = DateTime)]
@@ -155,4 +159,18 @@ pub struct DirectiveLeaf {
 pub struct PackageProvenance {
     /// Texts by name. There are none before the package is finalized.
     pub provenance: BTreeMap<String, String>,
+}
+
+typed_fields! {
+    NodeList.ledger_state: Option<LedgerState>;
+    NodeSummary.state: MemberState;
+    Activity.kind: ActivityKind;
+}
+
+impl Activity {
+    /// The field `state` as an enum. The status of an artifact is a user's text, and so [`ActivityState::Other`].
+    #[must_use]
+    pub fn state(&self) -> ActivityState {
+        if self.kind() == ActivityKind::Artifact { ActivityState::Other } else { ActivityState::of(&self.state) }
+    }
 }

@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::states::{
+    AttemptOutcome, Colour, CommitState, OutcomeReason, RequestState, RunnerKind, Strategy, typed_fields,
+};
+
 /// A branch that is validated.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ValidationQueue {
@@ -17,13 +21,14 @@ pub struct ValidationQueue {
     /// The branch.
     pub branch: String,
     /// `worker`, `github_actions` or `fake`.
+    #[schema(value_type = RunnerKind)]
     pub runner: String,
     /// The number of slots.
     pub max_concurrent: u32,
     /// Whether waiting requests are held back.
     pub paused: bool,
     /// `green` or `red`: the verdict of the newest commit that has one.
-    #[schema(required = true)]
+    #[schema(value_type = Option<Colour>, required = true)]
     pub colour: Option<String>,
     /// The head of the branch, as of the latest ingest.
     #[schema(required = true)]
@@ -134,6 +139,7 @@ pub struct ValidationRequest {
     /// The first line of the commit's message.
     pub title: String,
     /// `accepted`, `processing`, `superseded`, `succeeded`, `failed`, `cancelled` or `given_up`.
+    #[schema(value_type = RequestState)]
     pub state: String,
     /// When it entered that state.
     pub state_since: String,
@@ -142,14 +148,14 @@ pub struct ValidationRequest {
     /// Whether `force_full` was asked for.
     pub forced: bool,
     /// `full` or `incremental_since_green`, once it is decided.
-    #[schema(required = true)]
+    #[schema(value_type = Option<Strategy>, required = true)]
     pub strategy: Option<String>,
     /// The green commit that an incremental build starts from.
     #[schema(required = true)]
     pub base: Option<String>,
     /// Why it ended: `build_succeeded`, `build_failed`, `validation_timeout`, `build_cancelled`, `processing_failed`,
     /// `build_polling_exhausted` or `superseded_by_newer_head`.
-    #[schema(required = true)]
+    #[schema(value_type = Option<OutcomeReason>, required = true)]
     pub outcome_reason: Option<String>,
     /// 0 is green, 1 is fully broken; `null` without a verdict.
     #[schema(required = true)]
@@ -197,7 +203,7 @@ pub struct ValidationAttempt {
     #[schema(required = true)]
     pub ended_at: Option<String>,
     /// `succeeded`, `failed`, `timed_out`, `cancelled`, `not_started`, `lost` or `returned`.
-    #[schema(required = true)]
+    #[schema(value_type = Option<AttemptOutcome>, required = true)]
     pub outcome: Option<String>,
     /// The cause, such as an exit code.
     #[schema(required = true)]
@@ -214,7 +220,11 @@ pub struct ValidationWhy {
     pub commit: String,
     /// The state of the commit itself: `green`, `failed`, `building`, `waiting_for_runner`, `waiting_for_slot`, `paused`, `superseded`,
     /// `cancelled`, `given_up`, `never_ingested` or `not_on_branch`.
+    #[schema(value_type = CommitState)]
     pub reason: String,
+    /// The head of the branch. Older nodes do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub head: Option<String>,
     /// One sentence for people.
     pub message: String,
     /// The latest request for the commit, or for the commit that merged it.
@@ -328,6 +338,7 @@ pub struct FinishAttempt {
     pub lease: String,
     /// `succeeded`, `failed` or `timed_out` if the build ran; otherwise `not_started`, `lost`, `cancelled`, or `returned` by a worker
     /// that stops.
+    #[schema(value_type = AttemptOutcome)]
     pub outcome: String,
     /// The cause, such as `exit code 1`. It is cut to one line of 512 bytes.
     #[serde(default)]
@@ -335,4 +346,14 @@ pub struct FinishAttempt {
     /// The output of the build, of which the last MiB is kept. Without it, the output of the renewals is kept.
     #[serde(default)]
     pub output: String,
+}
+
+typed_fields! {
+    ValidationQueue.runner: RunnerKind;
+    ValidationQueue.colour: Option<Colour>;
+    ValidationRequest.state: RequestState;
+    ValidationRequest.strategy: Option<Strategy>;
+    ValidationRequest.outcome_reason: Option<OutcomeReason>;
+    ValidationAttempt.outcome: Option<AttemptOutcome>;
+    ValidationWhy.reason: CommitState;
 }

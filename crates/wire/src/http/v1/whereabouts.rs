@@ -1,7 +1,9 @@
-//! The JSON of `GET /where`. Times are RFC 3339. Kinds and states are texts, and may get new values.
+//! The JSON of `GET /where`. Times are RFC 3339.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use super::states::{MatchKind, StepKind, StepState, WaitKind, typed_fields};
 
 /// How far a change has come, and what it waits for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -33,10 +35,12 @@ pub struct Whereabouts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhereStep {
     /// `asked_for`, `tracked`, `merged`, `validated`, `packaged` or `running`.
+    #[schema(value_type = StepKind)]
     pub kind: String,
     /// By kind. `asked_for`: `frozen` or `draft`. `tracked`: the status of the artifact. `merged`: `open`, `closed`, `merged` or `reverted`.
     /// `validated`: `green`, `red`, `building`, `waiting` or `never_checked`. `packaged`: `finalized` or `open`. `running`: `running`,
     /// `behind`, `reverted` or `unknown`.
+    #[schema(value_type = StepState)]
     pub state: String,
     /// Since when it has this state, if that is known.
     #[schema(required = true)]
@@ -47,6 +51,9 @@ pub struct WhereStep {
     /// The same in a few words, for people.
     #[schema(example = "4f1c2e9 on web/main")]
     pub message: String,
+    /// Why the environment does not run the change: `message` without the name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
     /// The number of the directive's revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
@@ -78,6 +85,7 @@ pub struct WhereStep {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WaitingFor {
     /// `pull_request`, `merge`, `validation`, `package` or `environment`.
+    #[schema(value_type = WaitKind)]
     pub kind: String,
     /// The queue or the environment.
     #[schema(required = true)]
@@ -85,15 +93,42 @@ pub struct WaitingFor {
     /// What it waits for, and why, for people.
     #[schema(example = "us-production: it runs 9a0b7c1, 3 commits older")]
     pub message: String,
+    /// Why it waits: `message` without what it waits for. Older nodes do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "it runs 9a0b7c1, 3 commits older")]
+    pub reason: Option<String>,
 }
 
 /// One of several things that match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhereMatch {
     /// `pull_request`, `commit`, `artifact`, `directive` or `package`.
+    #[schema(value_type = MatchKind)]
     pub kind: String,
     /// The value of `of` that asks for this one.
     pub of: String,
     /// A few words to tell it from the others.
     pub message: String,
+}
+
+typed_fields! {
+    WhereStep.kind: StepKind;
+    WaitingFor.kind: WaitKind;
+    WhereMatch.kind: MatchKind;
+}
+
+impl WhereStep {
+    /// The field `state` as an enum. The status of an artifact is a user's text, and so [`StepState::Other`].
+    #[must_use]
+    pub fn state(&self) -> StepState {
+        if self.kind() == StepKind::Tracked { StepState::Other } else { StepState::of(&self.state) }
+    }
+}
+
+impl WaitingFor {
+    /// The field `reason`, or else the whole message.
+    #[must_use]
+    pub fn reason(&self) -> &str {
+        self.reason.as_deref().unwrap_or(&self.message)
+    }
 }

@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::validation::{Cause, Notice};
 use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, environments, packages, validation};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::Activity;
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
 use plimsoll_wire::record::ledger::{PACKAGE_FINALIZED, RecordedEvent};
 
 use crate::validation::logs::PRODUCER;
@@ -65,12 +65,16 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
             let Some(package) = package else { return Ok(None) };
             region = ledger.event(tenant, package.created_by)?.and_then(|created| created.region());
             let (title, package_id) = (Some(package.subject.into()), Some(package.id.to_string()));
-            Some(Activity { title, package_id, ..new("package", package.name.as_str(), "finalized") })
+            Some(Activity {
+                title,
+                package_id,
+                ..new(ActivityKind::Package, package.name.as_str(), ActivityState::Finalized)
+            })
         }
         EventBody::Environments(environments::Event::Deployed(environment)) => Some(Activity {
             title: Some(environment.current.subject.to_string()),
             package_id: environment.current.package.as_ref().map(|package| package.id.to_string()),
-            ..new("environment", environment.name.as_str(), "deployed")
+            ..new(ActivityKind::Environment, environment.name.as_str(), ActivityState::Deployed)
         }),
         EventBody::Packages(_)
         | EventBody::Environments(_)
@@ -83,30 +87,32 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
 fn of_directive(event: directives::Event) -> Option<Activity> {
     let (url, state) = match event {
         directives::Event::Written { directive, frozen } => {
-            let state = if frozen.is_some() { "frozen" } else { "written" };
+            let state = if frozen.is_some() { ActivityState::Frozen } else { ActivityState::Written };
             let (title, revision) = (directive.title.map(String::from), frozen.map(RevisionNumber::number));
-            return Some(Activity { title, revision, ..new("directive", directive.id.as_str(), state) });
+            return Some(Activity { title, revision, ..new(ActivityKind::Directive, directive.id.as_str(), state) });
         }
-        directives::Event::Retired { directive } => return Some(new("directive", directive.id.as_str(), "retired")),
+        directives::Event::Retired { directive } => {
+            return Some(new(ActivityKind::Directive, directive.id.as_str(), ActivityState::Retired));
+        }
         directives::Event::PullRequestReported { url, state } => (url, state),
         directives::Event::PullRequestSeen { report, is_other_state: true, .. } => (report.url, report.state),
         directives::Event::PullRequestSeen { .. } => return None,
         directives::Event::MergeReported { url, .. } => (url, PullRequestState::Merged),
     };
-    Some(new("pull_request", url.as_str(), state.name()))
+    Some(new(ActivityKind::PullRequest, url.as_str(), ActivityState::of(state.name())))
 }
 
 fn of_queue(event: &validation::Event) -> Option<Activity> {
     let (kind, state, commit, title) = if let Cause::LineUpdated(update) = &event.cause {
         let head = update.commits.last()?;
-        ("commit", "pushed", &head.id, &head.title)
+        (ActivityKind::Commit, ActivityState::Pushed, &head.id, &head.title)
     } else {
         let number = event.notices.iter().find_map(|notice| match notice {
             Notice::Recorded { request, .. } => Some(*request),
             Notice::Started(_) | Notice::Cancelled(_) => None,
         })?;
         let request = event.requests.iter().find(|request| request.number == number)?;
-        ("validation", request.verdict()?.colour.name(), &request.commit, &request.title)
+        (ActivityKind::Validation, ActivityState::of(request.verdict()?.colour.name()), &request.commit, &request.title)
     };
     Some(Activity {
         commit: Some(commit.to_string()),
@@ -115,6 +121,6 @@ fn of_queue(event: &validation::Event) -> Option<Activity> {
     })
 }
 
-fn new(kind: &str, name: &str, state: &str) -> Activity {
-    Activity { kind: kind.to_owned(), name: name.to_owned(), state: state.to_owned(), ..Activity::default() }
+fn new(kind: ActivityKind, name: &str, state: ActivityState) -> Activity {
+    Activity { kind: kind.to_string(), name: name.to_owned(), state: state.to_string(), ..Activity::default() }
 }
