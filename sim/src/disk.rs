@@ -5,7 +5,7 @@ mod pages;
 
 use std::sync::Arc;
 
-use plimsoll_node::environment::{Engine, EngineError, EngineOptions, Memory, Plane, Redb};
+use plimsoll_node::platform::{Engine, EngineError, EngineOptions, Memory, Plane, Redb};
 
 use crate::scenario::DiskKind;
 pub use files::Files;

@@ -10,8 +10,8 @@ use anyhow::Context as _;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
-use plimsoll_node::environment::{DateHeader, Environment, LedgerStorage, Network, Security, Writing};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
+use plimsoll_node::platform::{DateHeader, LedgerStorage, Network, Platform, Security, Writing};
 use plimsoll_node::validation::{QueueSetup, ValidationSetup};
 use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 use tokio::sync::watch;
@@ -325,12 +325,12 @@ impl Host {
         }
         let mut validation = ValidationSetup::default();
         validation.queues.clone_from(&self.queues);
-        let node = Node::start_with(options, self.environment().await?, validation).await?;
+        let node = Node::start_with(options, self.platform().await?, validation).await?;
         *lock(&self.state.node) = node.node_id().to_string();
         Ok(node)
     }
 
-    async fn environment(&self) -> anyhow::Result<Environment> {
+    async fn platform(&self) -> anyhow::Result<Platform> {
         let start = self.state.starts.fetch_add(1, Ordering::Relaxed);
         let (clock, low, disk) = (Arc::clone(&self.state), Arc::clone(&self.state), Arc::clone(&self.state));
         let wall_clock = move || unix_nanos(lock(&clock.clock).shows(true_time()));
@@ -343,7 +343,7 @@ impl Host {
                 }
             })
         };
-        Ok(Environment {
+        Ok(Platform {
             https: None,
             log_lines_lost: Arc::new(|| 0),
             wall_clock: Arc::new(wall_clock),

@@ -9,7 +9,7 @@ mod lossy_stream;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use plimsoll_node::environment::{Connecting, Connector, Listener, Stream};
+use plimsoll_node::platform::{Connecting, Connector, Listener, Stream};
 use turmoil::net::{TcpListener, TcpStream};
 
 pub use loss_and_delay::{Traffic, Weather};

@@ -33,7 +33,7 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
     ("redb::", &["crates/store/src/engine/redb.rs"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
-    ("SystemTime", &["crates/node/src/environment.rs", "crates/client/src/unique_id.rs", "crates/cli/src/bench"]),
+    ("SystemTime", &["crates/node/src/platform.rs", "crates/client/src/unique_id.rs", "crates/cli/src/bench"]),
     ("axum::", &["crates/node/src", "crates/cli/src/bench"]),
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
     (

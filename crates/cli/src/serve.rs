@@ -1,6 +1,6 @@
 //! `plimsoll serve`: one node, until it is told to stop.
 //!
-//! This module has the concerns of the process: reading the environment and the file of settings, the log, the runtime, signals. The flags
+//! This module has the concerns of the process: reading the platform and the file of settings, the log, the runtime, signals. The flags
 //! are made from the table of settings, so that each setting has its flag.
 
 mod descriptors;
@@ -16,9 +16,9 @@ use anyhow::{Context as _, anyhow};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sources};
-use plimsoll_node::environment::Environment;
 use plimsoll_node::members_file;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode, StartError, StopError};
+use plimsoll_node::platform::Platform;
 use plimsoll_node::validation::ValidationSetup;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -283,14 +283,14 @@ pub(crate) fn failed() -> Failure {
 }
 
 async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Result<RunningNode, StartError> {
-    let mut environment = Environment { log_lines_lost: telemetry.lines_lost(), ..Environment::real(config).await? };
-    if let Some(ledger) = &mut environment.ledger {
+    let mut platform = Platform { log_lines_lost: telemetry.lines_lost(), ..Platform::real(config).await? };
+    if let Some(ledger) = &mut platform.ledger {
         ledger.is_restored = is_restored;
     }
     let legacy = members_file::read(&config.data_dir)?;
-    let engine = environment.directory.as_ref().map_or("none", |directory| directory.kind().name());
+    let engine = platform.directory.as_ref().map_or("none", |directory| directory.kind().name());
     let validation = ValidationSetup::real(config).await?;
-    let node = Node::start_with(NodeOptions { legacy, ..config.node_options() }, environment, validation).await?;
+    let node = Node::start_with(NodeOptions { legacy, ..config.node_options() }, platform, validation).await?;
     node.hand_out_program();
     if node.peer_address().is_some() {
         members_file::remove(&config.data_dir);

@@ -1,5 +1,11 @@
 //! Modules that are kept only for programs written against earlier releases.
 
+/// The former name of [`crate::platform`]. An environment is now only a place where builds are deployed.
+#[deprecated(note = "renamed to `platform`")]
+pub mod environment {
+    pub use crate::platform::{Platform as Environment, *};
+}
+
 /// Was for nodes that had to rejoin with an empty store.
 #[deprecated(note = "use `members_file`")]
 pub mod afresh {

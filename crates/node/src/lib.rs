@@ -1,12 +1,12 @@
 //! A Plimsoll node, which programs can embed: store, cluster and HTTP API.
 //!
 //! - [`config`]: the settings of a node, from a file, variables and flags.
-//! - [`environment`]: its clock, randomness, disks and network.
 //! - [`export`]: exports a data directory as files to import.
 //! - [`github`]: keeps the state of pull requests up to date.
 //! - [`https`]: TLS for clients.
 //! - [`migration`]: brings a data directory to the current format.
 //! - [`node`]: starts and stops a node.
+//! - [`platform`]: its clock, randomness, disks and network.
 //! - [`restore`]: fills a data directory from a backup.
 //! - [`tls`]: mutual TLS between nodes.
 //! - [`validation`]: validates the heads of branches.
@@ -21,7 +21,6 @@ pub mod config;
 mod console;
 mod deprecated;
 mod directives;
-pub mod environment;
 mod environments;
 mod error;
 mod forges;
@@ -31,6 +30,7 @@ pub mod migration;
 pub mod node;
 mod node_options;
 pub mod packages;
+pub mod platform;
 mod projections;
 mod routes;
 mod running_node;
@@ -40,8 +40,8 @@ mod whereabouts;
 
 pub use backup::restore;
 pub use cluster::members_file;
-#[expect(deprecated, reason = "the module stays for programs that use it")]
-pub use deprecated::afresh;
+#[expect(deprecated, reason = "the modules stay for programs that use them")]
+pub use deprecated::{afresh, environment};
 pub use forges::github;
 pub use http::rate_limits::Rate;
 pub use http::{access, https};

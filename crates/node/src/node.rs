@@ -16,12 +16,12 @@ use tokio::sync::watch;
 
 use crate::app::{App, Inner, RequestState};
 use crate::backup::restore;
-use crate::environment::{Environment, Listener};
 use crate::http::access::Access;
 use crate::http::https::{self, Https};
 use crate::http::rate_limits::RateLimits;
 use crate::http::server::{self, Server};
 use crate::metrics::Metrics;
+use crate::platform::{Listener, Platform};
 use crate::projections::purging;
 use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
@@ -45,47 +45,47 @@ pub struct Node;
 impl Node {
     /// Starts a node on the current runtime, which must drive timers and, for real sockets, I/O. It serves when this
     /// returns. It has no validation queues: see [`Node::start_with`].
-    pub async fn start(options: NodeOptions, environment: Environment) -> Result<RunningNode, StartError> {
-        Self::start_with(options, environment, ValidationSetup::default()).await
+    pub async fn start(options: NodeOptions, platform: Platform) -> Result<RunningNode, StartError> {
+        Self::start_with(options, platform, ValidationSetup::default()).await
     }
 
     /// Starts a node that also validates branches.
     pub async fn start_with(
         options: NodeOptions,
-        environment: Environment,
+        platform: Platform,
         mut validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
-        let local_addr = environment.listener.local_addr().map_err(StartError::Address)?;
-        let random = SplitMix64::new(environment.seed);
-        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &environment)).transpose()?;
-        let (projections, writer) = open_store(&options, &environment, &random)?;
+        let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
+        let random = SplitMix64::new(platform.seed);
+        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform)).transpose()?;
+        let (projections, writer) = open_store(&options, &platform, &random)?;
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
-        let together = join(&options, environment.peers, &projections, &environment.wall_clock, local_addr, &random);
+        let together = join(&options, platform.peers, &projections, &platform.wall_clock, local_addr, &random);
         let (cluster, cluster_tasks) = together.await?.unzip();
         let is_apart = cluster.is_none() && is_of_cluster(&projections)?;
-        let alone = Peers::alone(identity.node, &options.region, &environment.wall_clock, is_apart);
+        let alone = Peers::alone(identity.node, &options.region, &platform.wall_clock, is_apart);
         let peers = cluster.as_ref().map_or(alone, Peers::Members);
-        let disk = (&environment.writing, Arc::clone(&environment.free_bytes));
-        let (ledger, ledger_tasks) = ledger::start(environment.ledger, disk, peers, random.draw()).await.unzip();
-        let purges = (cluster.as_ref(), (!is_apart).then_some((&environment.wall_clock, options.retention)));
-        let mut background = start_maintenance(environment.https.as_ref(), &environment.writing, &projections, purges);
-        let (free_bytes, reserve_bytes) = (environment.free_bytes, options.reserve_bytes);
-        let kept = environment.blobs.map(|blobs| blobs.with_reserve(Arc::clone(&free_bytes), reserve_bytes));
-        let (files, others) = ((kept, environment.bucket, environment.seed), (cluster.as_ref(), ledger.as_ref()));
+        let disk = (&platform.writing, Arc::clone(&platform.free_bytes));
+        let (ledger, ledger_tasks) = ledger::start(platform.ledger, disk, peers, random.draw()).await.unzip();
+        let purges = (cluster.as_ref(), (!is_apart).then_some((&platform.wall_clock, options.retention)));
+        let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections, purges);
+        let (free_bytes, reserve_bytes) = (platform.free_bytes, options.reserve_bytes);
+        let kept = platform.blobs.map(|blobs| blobs.with_reserve(Arc::clone(&free_bytes), reserve_bytes));
+        let (files, others) = ((kept, platform.bucket, platform.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
         let (routes, description) = crate::routes::described_routes();
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
-            wall_clock: Arc::clone(&environment.wall_clock),
+            wall_clock: Arc::clone(&platform.wall_clock),
             cluster: cluster.clone(),
             ledger,
             blobs: blobs.clone(),
             is_apart,
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
-            is_drill: environment.directory.as_ref().is_some_and(|directory| restore::is_drill(directory.path())),
+            is_drill: platform.directory.as_ref().is_some_and(|directory| restore::is_drill(directory.path())),
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
             rate_limits: RateLimits::new(options.rate),
             github: options.github,
@@ -95,15 +95,15 @@ impl Node {
             metrics: Metrics::new(identity.node, crate::routes::measured(&description))
                 .with_webhooks(validation.webhooks),
             draining: Arc::default(),
-            log_lines_lost: environment.log_lines_lost,
+            log_lines_lost: platform.log_lines_lost,
             stopping,
             free_bytes,
             reserve_bytes,
             requests: RequestState::default(),
         });
-        start_github(&mut background, &app, identity.node, (environment.github, &environment.wall_clock));
+        start_github(&mut background, &app, identity.node, (platform.github, &platform.wall_clock));
         let api = crate::routes::api(routes, app.clone(), &options.cors_origins, random.draw());
-        let server = Server { api, app, date_header: environment.date_header, grace: options.shutdown_grace };
+        let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,
             identity,
@@ -112,9 +112,9 @@ impl Node {
             draining: Arc::clone(&server.app.draining),
             program: Arc::clone(&server.app.requests.program),
             access: server.app.access.clone(),
-            https: environment.https,
+            https: platform.https,
             stop,
-            server: ServerTask::spawn(serve(environment.listener, server, grpc, options.connections_max)),
+            server: ServerTask::spawn(serve(platform.listener, server, grpc, options.connections_max)),
             cluster,
             cluster_tasks,
             ledger_tasks,
@@ -122,7 +122,7 @@ impl Node {
             blobs,
             projections,
             writer,
-            _directory: environment.directory,
+            _directory: platform.directory,
         })
     }
 }
@@ -130,13 +130,13 @@ impl Node {
 /// Opens the store of projections, and starts its writer.
 fn open_store(
     options: &NodeOptions,
-    environment: &Environment,
+    platform: &Platform,
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
     let (projections, writer) =
-        Projections::open(Arc::clone(&environment.engine), fresh, &store_options(options, environment))?;
-    Ok((projections, WriterTask::spawn(writer, environment.writing.clone()).map_err(StartError::Thread)?))
+        Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform))?;
+    Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
 }
 
 /// Serves HTTP and gRPC until the node stops.
@@ -204,7 +204,7 @@ fn http_address(listens: SocketAddr, advertised: Option<&str>) -> String {
     }
 }
 
-fn store_options(options: &NodeOptions, environment: &Environment) -> Options {
+fn store_options(options: &NodeOptions, platform: &Platform) -> Options {
     Options {
         drift_max: options.drift_max,
         cursor_cache_bytes: options.cursor_cache_bytes,
@@ -212,8 +212,8 @@ fn store_options(options: &NodeOptions, environment: &Environment) -> Options {
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
         reserve_bytes: options.reserve_bytes,
-        wall_clock: Arc::clone(&environment.wall_clock),
-        free_bytes: Arc::clone(&environment.free_bytes),
+        wall_clock: Arc::clone(&platform.wall_clock),
+        free_bytes: Arc::clone(&platform.free_bytes),
     }
 }
 
@@ -231,9 +231,9 @@ mod tests {
 
     use super::*;
     use crate::config::CorsOrigins;
-    use crate::environment::fixture::{Handed, in_memory};
     use crate::forges::github::{GithubOptions, Secret, secrets, signature};
     use crate::packages::PackageOptions;
+    use crate::platform::fixture::{Handed, in_memory};
 
     const NOW: UnixNanos = UnixNanos::new(1_776_000_000_000_000_000);
 
@@ -248,7 +248,7 @@ mod tests {
         wall_clock: WallClock,
     ) -> (RunningNode, mpsc::Sender<DuplexStream>) {
         let (connect, handed) = Handed::new();
-        let environment = Environment { seed, engine: Arc::new(engine), free_bytes, ..in_memory(handed, wall_clock) };
+        let platform = Platform { seed, engine: Arc::new(engine), free_bytes, ..in_memory(handed, wall_clock) };
         let options = NodeOptions {
             region: Region::parse("eu").unwrap(),
             cluster: None,
@@ -272,7 +272,7 @@ mod tests {
             connections_max: 8,
             shutdown_grace: Duration::from_secs(1),
         };
-        (Node::start(options, environment).await.unwrap(), connect)
+        (Node::start(options, platform).await.unwrap(), connect)
     }
 
     async fn ask(connect: &mpsc::Sender<DuplexStream>, head: &str, body: &str) -> String {

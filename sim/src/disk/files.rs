@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use plimsoll_node::environment::{BlobDisk, Blobs};
+use plimsoll_node::platform::{BlobDisk, Blobs};
 use tempfile::TempDir;
 
 /// The mode of a file whose bytes were synced. None is made with it, whatever the machine takes away from new ones.

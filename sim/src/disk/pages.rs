@@ -4,7 +4,7 @@
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use plimsoll_node::environment::StorageBackend;
+use plimsoll_node::platform::StorageBackend;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node::environment::system_time;
+use plimsoll_node::platform::system_time;
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::{History, Outcome};
 use plimsoll_tests::trace::transition;

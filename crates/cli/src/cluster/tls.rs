@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use plimsoll_node::environment::system_time;
+use plimsoll_node::platform::system_time;
 use plimsoll_node::tls::issue::{self, DAYS_MAX, IssueError};
 use plimsoll_node::tls::{
     CA_FILE, CA_KEY_FILE, Described, Description, NODE_FILE, NODE_KEY_FILE, Severity, TlsError, describe,

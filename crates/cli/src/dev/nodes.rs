@@ -7,8 +7,8 @@ use plimsoll_client::Client;
 use plimsoll_node::EngineKind;
 use plimsoll_node::access::BearerToken;
 use plimsoll_node::config::{Config, Sources};
-use plimsoll_node::environment::Environment;
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
+use plimsoll_node::platform::Platform;
 use plimsoll_node::validation::ValidationSetup;
 
 use super::DevArguments;
@@ -112,7 +112,7 @@ pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure
     let tokens = options.tokens.into_iter().map(BearerToken::for_console_guests).collect();
     let options = NodeOptions { has_test_controls: true, tokens, ..options };
     let started = async {
-        Node::start_with(options, Environment::real(&config).await?, ValidationSetup::real(&config).await?).await
+        Node::start_with(options, Platform::real(&config).await?, ValidationSetup::real(&config).await?).await
     };
     started.await.inspect(RunningNode::hand_out_program).map_err(|error| failure(&error))
 }

@@ -31,7 +31,7 @@ use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
 use plimsoll_wire::record::v1::decode_fact;
 use thiserror::Error;
 
-use crate::environment::system_time;
+use crate::platform::system_time;
 
 /// The folder of a restore that is not complete.
 const UNFINISHED: &str = "restoring";

@@ -17,7 +17,7 @@ use http_body::{Body, Frame, SizeHint};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{self, Instant, Sleep};
 
-use crate::environment::Stream;
+use crate::platform::Stream;
 
 /// How long a new connection may take to send the head of its first request.
 const FIRST_HEAD_MAX: Duration = Duration::from_secs(10);

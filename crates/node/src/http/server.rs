@@ -19,7 +19,7 @@ use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
 use super::probes;
 use crate::app::{App, stopped};
-use crate::environment::{DateHeader, Listener, Stream};
+use crate::platform::{DateHeader, Listener, Stream};
 use crate::tasks::connections::{Connections, Slot};
 
 /// Bytes of a connection's read buffer, which a head has to fit into: the longest URI and as much again for headers, or

@@ -19,8 +19,8 @@ use super::server::{Server, serve};
 use crate::app::App;
 use crate::app::Inner;
 use crate::config::CorsOrigins;
-use crate::environment::DateHeader;
-use crate::environment::fixture::Handed;
+use crate::platform::DateHeader;
+use crate::platform::fixture::Handed;
 use crate::routes::{api, described_routes};
 
 /// The API of a node in memory, with two routes for tests: one panics, one waits until it is let go.

@@ -25,7 +25,7 @@ use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
 use thiserror::Error;
 
-use crate::environment::system_time;
+use crate::platform::system_time;
 
 /// Most reads are sequential.
 const CACHE_BYTES: u64 = 16 << 20;

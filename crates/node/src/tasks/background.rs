@@ -19,13 +19,13 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::app::App;
-use crate::environment::ObjectStore;
 use crate::forges::github::api::Api;
 use crate::forges::github::poller::Poller;
 use crate::forges::github::rate_limited_client::RateLimitedClient;
 use crate::forges::github::records::LocalLedger;
 use crate::packages::PackageOptions;
 use crate::packages::expiry::{self, GracePeriod};
+use crate::platform::ObjectStore;
 use crate::validation::queues::Queues;
 use crate::validation::{ValidationSetup, leader};
 use crate::whereabouts::lookup::Indexes;

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use super::writer::Writing;
-use crate::environment::LedgerStorage;
+use crate::platform::LedgerStorage;
 
 /// The tasks of the ledger. Dropping it ends the consensus, and the writer a moment later.
 #[derive(Debug)]

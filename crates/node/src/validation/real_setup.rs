@@ -18,9 +18,9 @@ use super::runners::github_actions::GithubActions;
 use super::setup::{QueueSettings, QueueSetup};
 use crate::backup::restore;
 use crate::config::Config;
-use crate::environment::{listen, system_time};
 use crate::error::StartError;
 use crate::forges::github::Secret;
+use crate::platform::{listen, system_time};
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";

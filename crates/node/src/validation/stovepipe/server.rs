@@ -16,9 +16,9 @@ use tokio::time::{sleep, timeout};
 
 use super::router::{CALL_TIME_MAX, Router};
 use crate::app::{App, stopped};
-use crate::environment::{Environment, Listener, Stream};
 use crate::error::StartError;
 use crate::http::https::{HttpsListener, Protocol};
+use crate::platform::{Listener, Platform, Stream};
 use crate::tasks::connections::Connections;
 
 /// A client sends all its calls over one connection. Further clients wait in the backlog of the listener.
@@ -49,13 +49,13 @@ pub(crate) struct GrpcServer {
 
 impl GrpcServer {
     /// Clients connect over TLS if there is a certificate.
-    pub(crate) fn new(listener: Box<dyn Listener>, environment: &Environment) -> Result<Self, StartError> {
+    pub(crate) fn new(listener: Box<dyn Listener>, platform: &Platform) -> Result<Self, StartError> {
         let local_addr = listener.local_addr().map_err(StartError::Address)?;
-        let listener = match environment.https.clone() {
+        let listener = match platform.https.clone() {
             Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http2 }),
             None => listener,
         };
-        Ok(Self { local_addr, listener, clock: Arc::clone(&environment.wall_clock) })
+        Ok(Self { local_addr, listener, clock: Arc::clone(&platform.wall_clock) })
     }
 
     /// Serves until the node stops, and then waits up to `grace` for open calls.

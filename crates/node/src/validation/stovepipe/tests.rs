@@ -26,9 +26,9 @@ use tower::util::BoxCloneService;
 use super::proto::stovepipe_client::StovepipeClient;
 use super::proto::*;
 use crate::config::{Config, Sources};
-use crate::environment::fixture::{Handed, in_memory};
-use crate::environment::{Environment, Writing};
 use crate::node::{Node, RunningNode};
+use crate::platform::fixture::{Handed, in_memory};
+use crate::platform::{Platform, Writing};
 use crate::validation::options::RunnerOptions;
 use crate::validation::{FakeRunner, QueueSetup, ValidationSetup};
 
@@ -81,14 +81,9 @@ impl Fixture {
                 (queue.runner == RunnerOptions::Fake).then(|| Arc::new(FakeRunner::new(Arc::clone(&clock))) as _);
             setup.queues.push(QueueSetup::new(queue.settings.clone(), Arc::clone(&repository) as _, runner));
         }
-        let environment =
-            Environment { writing: Writing::Tasks(Arc::new(|| async {}.boxed())), ..in_memory(http_listener, clock) };
-        Self {
-            node: Node::start_with(config.node_options(), environment, setup).await.unwrap(),
-            repository,
-            http,
-            grpc,
-        }
+        let platform =
+            Platform { writing: Writing::Tasks(Arc::new(|| async {}.boxed())), ..in_memory(http_listener, clock) };
+        Self { node: Node::start_with(config.node_options(), platform, setup).await.unwrap(), repository, http, grpc }
     }
 
     /// A new connection, whose calls have a token unless it is empty.

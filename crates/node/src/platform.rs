@@ -1,7 +1,7 @@
 //! All sources of non-determinism of a node.
 //!
 //! Time, randomness, disk and network enter a node here and nowhere else, so a simulation starts the same node as `plimsoll serve`, over an
-//! [`Environment`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
+//! [`Platform`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -73,7 +73,7 @@ impl LedgerStorage {
 pub enum FileSending {}
 
 /// The clock, randomness, disks and network of a node.
-pub struct Environment {
+pub struct Platform {
     /// The wall clock.
     pub wall_clock: WallClock,
     /// Seeds the node's id and incarnation, if its store is new, and the ids of requests. It must differ at each start.
@@ -109,17 +109,17 @@ pub struct Environment {
     pub directory: Option<Directory>,
 }
 
-impl fmt::Debug for Environment {
+impl fmt::Debug for Platform {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
-            .debug_struct("Environment")
+            .debug_struct("Platform")
             .field("date_header", &self.date_header)
             .field("directory", &self.directory)
             .finish_non_exhaustive()
     }
 }
 
-impl Environment {
+impl Platform {
     /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
@@ -206,8 +206,8 @@ pub(crate) mod fixture {
     use super::*;
 
     /// A single node without disks or sockets.
-    pub(crate) fn in_memory(handed: Handed, wall_clock: WallClock) -> Environment {
-        Environment {
+    pub(crate) fn in_memory(handed: Handed, wall_clock: WallClock) -> Platform {
+        Platform {
             wall_clock,
             seed: 1,
             engine: Arc::new(Memory::new()),
