@@ -156,7 +156,7 @@ impl Printer {
             Format::Text => text().into().to_string(),
             Format::Json => plain_json(&serde_json::to_string(value).context(NO_JSON)?),
         };
-        closed_pipe_apart(writeln!(self.answers, "{line}"))
+        check_write(writeln!(self.answers, "{line}"))
     }
 
     /// Writes a user's text: as it is for files and programs, without control characters for a terminal. Programs that ask for JSON get
@@ -185,7 +185,7 @@ impl Printer {
 
     /// Writes bytes as they are.
     pub(crate) fn raw(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        closed_pipe_apart(self.answers.write_all(bytes))
+        check_write(self.answers.write_all(bytes))
     }
 
     /// Begins an answer that takes the place of the one before: on a terminal the screen is cleared, elsewhere the two
@@ -199,7 +199,7 @@ impl Printer {
 
     /// Hands on what was written.
     pub(crate) fn flush(&mut self) -> Result<(), Failure> {
-        closed_pipe_apart(self.answers.flush())
+        check_write(self.answers.flush())
     }
 
     /// Writes a remark for people; programs get none.
@@ -231,7 +231,7 @@ impl Printer {
 
 const NO_JSON: &str = "cannot write the result as JSON";
 
-fn closed_pipe_apart(result: io::Result<()>) -> Result<(), Failure> {
+fn check_write(result: io::Result<()>) -> Result<(), Failure> {
     result.map_err(|error| match error.kind() {
         io::ErrorKind::BrokenPipe => Failure::ClosedPipe,
         _ => Failure::Other(anyhow::Error::new(error).context("cannot write the result")),

@@ -261,8 +261,8 @@ pub(crate) async fn converged(members: &[Member], facts: u64) {
 }
 
 mod age;
-mod apart;
 mod identities;
 mod meeting;
 mod purging;
+mod separate_clusters;
 mod spreading;

@@ -147,8 +147,8 @@ impl ClockFilter {
 
 /// Whether two readings cannot both have been right of clocks that were left alone.
 fn contradict(one: Offset, other: Offset) -> bool {
-    let apart = (one.skew - other.skew).abs();
-    apart > one.error + other.error + WANDER_MAX
+    let difference = (one.skew - other.skew).abs();
+    difference > one.error + other.error + WANDER_MAX
 }
 
 /// Detects that the machine was suspended, or its wall clock was set.

@@ -50,7 +50,7 @@ pub(crate) struct Inner {
     /// Where it keeps the bytes of files; `None` where it keeps none.
     pub(crate) blobs: Option<BlobStore>,
     /// Whether the data directory belongs to a cluster, but the node was started without `peer_listen`.
-    pub(crate) is_apart: bool,
+    pub(crate) lacks_peer_port: bool,
     /// How long a write waits for other members' disks.
     pub(crate) ack_timeout: Duration,
     /// Whether an admin may cut the node off from its peers, for a test.
@@ -193,7 +193,7 @@ mod fixture {
                 cluster: None,
                 ledger: None,
                 blobs: None,
-                is_apart: false,
+                lacks_peer_port: false,
                 ack_timeout: Duration::from_secs(1),
                 has_test_controls: false,
                 is_drill: false,

@@ -62,12 +62,12 @@ impl Node {
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
         let together = join(&options, platform.peers, &projections, &platform.wall_clock, local_addr, &random);
         let (cluster, cluster_tasks) = together.await?.unzip();
-        let is_apart = cluster.is_none() && is_of_cluster(&projections)?;
-        let alone = Peers::alone(identity.node, &options.region, &platform.wall_clock, is_apart);
+        let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
+        let alone = Peers::alone(identity.node, &options.region, &platform.wall_clock, lacks_peer_port);
         let peers = cluster.as_ref().map_or(alone, Peers::Members);
         let disk = (&platform.writing, Arc::clone(&platform.free_bytes));
         let (ledger, ledger_tasks) = ledger::start(platform.ledger, disk, peers, random.draw()).await.unzip();
-        let purges = (cluster.as_ref(), (!is_apart).then_some((&platform.wall_clock, options.retention)));
+        let purges = (cluster.as_ref(), (!lacks_peer_port).then_some((&platform.wall_clock, options.retention)));
         let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections, purges);
         let (free_bytes, reserve_bytes) = (platform.free_bytes, options.reserve_bytes);
         let kept = platform.blobs.map(|blobs| blobs.with_reserve(Arc::clone(&free_bytes), reserve_bytes));
@@ -82,7 +82,7 @@ impl Node {
             cluster: cluster.clone(),
             ledger,
             blobs: blobs.clone(),
-            is_apart,
+            lacks_peer_port,
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
             is_drill: platform.directory.as_ref().is_some_and(|directory| restore::is_drill(directory.path())),

@@ -1,8 +1,8 @@
 //! The demo: shows requests and responses, with real clients and real nodes.
 
-mod apart;
 mod ledger;
 mod package;
+mod partition;
 mod samples;
 mod together;
 mod validation;
@@ -67,7 +67,7 @@ impl<'a> Stage<'a> {
         self.show_one_node(&opened).await?;
         if self.sites.len() > 1 {
             self.show_each_node(&opened.transition_id).await?;
-            self.show_apart(&opened.transition_id).await?;
+            self.show_partition(&opened.transition_id).await?;
         }
         if self.sites.len() >= LEDGER_NODES_MIN {
             // A node is cut off next, which leaves a quorum only once three nodes vote.

@@ -198,7 +198,7 @@ impl Consensus {
     pub fn check_readable(&self) -> Result<(), LedgerState> {
         let seat = self.shared.seat.get().ok_or(LedgerState::None)?;
         if self.shared.divergence.has_diverged() {
-            return Err(LedgerState::Apart);
+            return Err(LedgerState::Diverged);
         }
         if seat.is_admitted() { Ok(()) } else { Err(LedgerState::Forming) }
     }

@@ -123,7 +123,7 @@ impl Shared {
         } else if seat.metrics().running_state.is_err() {
             LedgerState::Failed
         } else if self.divergence.has_diverged() {
-            LedgerState::Apart
+            LedgerState::Diverged
         } else if !seat.is_admitted() || self.awaits_voters(&seat) {
             LedgerState::Forming
         } else if knows_leader && (seat.is_leader() || self.heard_leader_within(2)) && !self.should_step_down(&seat) {
@@ -136,7 +136,7 @@ impl Shared {
     /// The seat, unless the ledger is in a state in which waiting for a leader would not help.
     pub(super) fn available_seat(&self) -> Result<Arc<Seat>, SubmitError> {
         match self.state() {
-            state @ (LedgerState::None | LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Apart) => {
+            state @ (LedgerState::None | LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged) => {
                 Err(SubmitError::Unavailable(state))
             }
             LedgerState::Forming | LedgerState::Ready | LedgerState::NoMajority => {

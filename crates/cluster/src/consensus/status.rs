@@ -21,13 +21,17 @@ pub enum LedgerState {
     /// The ledger's disk has failed: this node has to be restarted.
     Failed,
     /// This replica has diverged from the majority.
-    Apart,
+    Diverged,
 }
 
 impl LedgerState {
+    #[deprecated(note = "renamed to `Diverged`")]
+    #[expect(non_upper_case_globals, reason = "it was a variant")]
+    pub const Apart: Self = Self::Diverged;
+
     /// All states.
     pub const ALL: [Self; 7] =
-        [Self::None, Self::Forming, Self::Ready, Self::NoMajority, Self::UpgradeNeeded, Self::Failed, Self::Apart];
+        [Self::None, Self::Forming, Self::Ready, Self::NoMajority, Self::UpgradeNeeded, Self::Failed, Self::Diverged];
 
     /// Its name in the API.
     #[must_use]
@@ -39,7 +43,7 @@ impl LedgerState {
             Self::NoMajority => "no_majority",
             Self::UpgradeNeeded => "upgrade_needed",
             Self::Failed => "failed",
-            Self::Apart => "apart",
+            Self::Diverged => "apart",
         }
     }
 }
@@ -53,7 +57,7 @@ impl fmt::Display for LedgerState {
             Self::NoMajority => "without a quorum",
             Self::UpgradeNeeded => "of a newer version than this node",
             Self::Failed => "closed on this node, as its disk failed",
-            Self::Apart => "different here from that of the other members",
+            Self::Diverged => "different here from that of the other members",
         })
     }
 }

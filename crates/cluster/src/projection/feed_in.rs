@@ -324,12 +324,14 @@ impl<'a> Follower<'a> {
         self.skip_filtered(pulse);
         self.heartbeats += 1;
         let apparent = Skew::between(UnixNanos::new(pulse.clock), returned.steady);
-        let is_apart = |offset: Offset| {
+        let is_clock_off = |offset: Offset| {
             let (from_wall, jump) = (offset.skew - returned.wall_ahead, apparent - offset.skew);
             from_wall.abs().max(jump.abs()) > self.context.options.drift_max / 2
         };
         let offset = self.context.roster.peer(self.peer, Peer::offset).unwrap_or_default();
-        if self.heartbeats <= ECHOES_FIRST || self.heartbeats.is_multiple_of(ECHO_EVERY) || offset.is_some_and(is_apart)
+        if self.heartbeats <= ECHOES_FIRST
+            || self.heartbeats.is_multiple_of(ECHO_EVERY)
+            || offset.is_some_and(is_clock_off)
         {
             self.acknowledge().await?;
         }

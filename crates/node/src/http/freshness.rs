@@ -33,7 +33,7 @@ impl Age {
         match &app.cluster {
             Some(cluster) => Self::Of(cluster.freshness()),
             // A member that was started without its peer settings cannot know how stale it is.
-            None if app.is_apart => Self::Of(Freshness::default()),
+            None if app.lacks_peer_port => Self::Of(Freshness::default()),
             None => Self::Alone,
         }
     }

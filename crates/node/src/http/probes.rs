@@ -116,7 +116,7 @@ pub(crate) fn unready(app: &App) -> Option<Kind> {
     };
     let unheard = || {
         let is_heard = |cluster: &Cluster| cluster.unacknowledged_for().is_none() && !cluster.is_refused_by_seeds();
-        let is_unheard = app.is_apart || !app.cluster.as_ref().is_none_or(is_heard);
+        let is_unheard = app.lacks_peer_port || !app.cluster.as_ref().is_none_or(is_heard);
         is_unheard.then_some(Kind::UnderReplicated)
     };
     decisive([failed(), stopping(), joining(), fenced(), full(), unheard()].into_iter().flatten())
@@ -125,16 +125,16 @@ pub(crate) fn unready(app: &App) -> Option<Kind> {
 /// Why this node has no part in the ledger any more, if it had one.
 fn ledger_trouble(app: &App) -> Option<String> {
     let state = app.ledger.as_ref()?.state();
-    let is_out = matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Apart);
+    let is_out = matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged);
     is_out.then(|| format!("the ledger is {state}"))
 }
 
 /// What is wrong between this node and the other members, if anything is.
 pub(crate) fn trouble(app: &App) -> Option<String> {
-    if app.is_apart {
-        let apart = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
+    if app.lacks_peer_port {
+        let detail = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
                      the other members, and they do not receive its writes";
-        return Some(apart.to_owned());
+        return Some(detail.to_owned());
     }
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());

@@ -46,7 +46,7 @@ pub(crate) enum Peers<'a> {
         node: NodeId,
         region: Region,
         /// Whether its data belongs to a cluster although it runs alone: then it forms no ledger.
-        is_apart: bool,
+        lacks_peer_port: bool,
         /// Stamps events.
         wall_clock: WallClock,
     },
@@ -61,8 +61,8 @@ impl Peers<'_> {
         }
     }
 
-    pub(crate) fn alone(node: NodeId, region: &Region, wall_clock: &WallClock, is_apart: bool) -> Self {
-        Self::Alone { node, region: region.clone(), is_apart, wall_clock: Arc::clone(wall_clock) }
+    pub(crate) fn alone(node: NodeId, region: &Region, wall_clock: &WallClock, lacks_peer_port: bool) -> Self {
+        Self::Alone { node, region: region.clone(), lacks_peer_port, wall_clock: Arc::clone(wall_clock) }
     }
 }
 
@@ -116,9 +116,9 @@ async fn try_to_start(
     }
     let (consensus, consensus_tasks) = match peers {
         Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
-        Peers::Alone { node, region, is_apart, wall_clock } => {
+        Peers::Alone { node, region, lacks_peer_port, wall_clock } => {
             let peers = Arc::new(Alone { node, region });
-            let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: !is_apart, seed };
+            let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: !lacks_peer_port, seed };
             Consensus::start(options).await?
         }
     };

@@ -21,7 +21,7 @@ use plimsoll_wire::problem::Kind;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// When a node may be among its members again that was started without them.
-const APART_RETRY: Duration = Duration::from_secs(30);
+const NO_PEER_PORT_RETRY: Duration = Duration::from_secs(30);
 
 /// Submits a transition. If it resolves a ref that is unknown here, the members are asked for all of its refs at once. A ref that is still
 /// unknown is then asked for alone: only that answer proves that no member knows it.
@@ -70,7 +70,7 @@ fn resolved_with(key: &RefKey, transition: &Transition) -> Vec<RefKey> {
 /// Whether the transition resolves a ref, and other members could know it.
 pub(super) fn may_need_members(app: &App, transition: &Transition) -> bool {
     let resolves = || transition.refs().iter().any(|produced| produced.resolution.is_some());
-    (app.is_apart || app.cluster.is_some()) && resolves() && !planted::has(Bug::ConflictWithoutAsking)
+    (app.lacks_peer_port || app.cluster.is_some()) && resolves() && !planted::has(Bug::ConflictWithoutAsking)
 }
 
 /// The ref for which a transition was refused, because it is not known here.
@@ -104,9 +104,9 @@ pub(super) async fn ask_about_line(
 
 async fn ask(app: &App, tenant: &TenantId, transition: &Transition, keys: Vec<RefKey>) -> Result<Asked, ApiError> {
     let Some(cluster) = &app.cluster else {
-        let apart = "this node does not know the ref, and cannot ask the other members: it was started without \
+        let detail = "this node does not know the ref, and cannot ask the other members: it was started without \
                      peer_listen";
-        return Err(ApiError::new(Kind::UnverifiableRef, apart).retry_after(APART_RETRY));
+        return Err(ApiError::new(Kind::UnverifiableRef, detail).retry_after(NO_PEER_PORT_RETRY));
     };
     let _permit = app.requests.limits.questions.acquire_for(tenant)?;
     Ok(cluster.ask_refs(tenant, &transition.artifact, keys).await?)

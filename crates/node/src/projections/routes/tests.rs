@@ -83,7 +83,7 @@ impl Node {
             blobs: None,
             wall_clock: Arc::clone(&options.wall_clock),
             cluster: None,
-            is_apart: false,
+            lacks_peer_port: false,
             region: Region::parse("eu").unwrap(),
             draining: Arc::default(),
             log_lines_lost: Arc::new(|| 0),

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 
 impl Stage<'_> {
     /// Cuts the last node off and heals the cut. `show` begins the names of the transitions.
-    pub(super) async fn show_apart(&mut self, show: &str) -> Result<(), Failure> {
+    pub(super) async fn show_partition(&mut self, show: &str) -> Result<(), Failure> {
         let (region, cut) = (self.last().region.clone(), self.last().client.clone());
         cut.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
         together::parted(&self.sites).await?;
