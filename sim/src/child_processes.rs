@@ -1,8 +1,8 @@
 //! Performs jobs in parallel, each in a child process, and reports them in order.
 //!
 //! A child is this program again, with [`CHILD`] as its only argument. It reads a [`Job`] from its standard input, makes the
-//! run, and writes an [`Outcome`] to its standard output, each a line of JSON. Its input stays open as long as anybody wants
-//! to know: a child whose parent is gone ends by itself. With `--seek` it seeks the smallest run instead.
+//! run, and writes an [`Outcome`] to its standard output, each a line of JSON. Its input stays open while the parent needs
+//! the result: a child whose parent is gone exits. With `--seek` it searches for the smallest run instead.
 
 mod seek;
 
@@ -121,7 +121,7 @@ impl Children {
                 running.spawn(async move { (place, children.one(&job).await) });
                 begun += 1;
             }
-            // Who wants to stop does not want to hear of one more.
+            // Signals come first: after an interrupt, no further result is reported.
             let ended = tokio::select! {
                 biased;
                 _ = interrupt.recv() => return Ok(Campaign::Interrupted),

@@ -56,7 +56,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
-    fn it_is_right_until_something_is_done_to_it() {
+    fn a_host_clock_is_exact_until_it_is_set_drifted_or_frozen() {
         let mut clock = HostClock::default();
         assert_eq!(clock.shows(100 * SECOND), 100 * SECOND);
         clock.set(100 * SECOND, -1_500);

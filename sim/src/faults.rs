@@ -95,9 +95,9 @@ pub enum Fault {
     Leave(HostNumber),
     /// An admin tells one node to remove the members that were replaced at the address of another.
     Forget {
-        /// Who is told.
+        /// The host that receives the request.
         host: HostNumber,
-        /// Who is forgotten.
+        /// The member to remove.
         member: HostNumber,
     },
     /// From its next start on the node speaks no newer version of the peer protocol than this.

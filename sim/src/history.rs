@@ -23,7 +23,7 @@ const STAMP_BYTES: usize = Timestamp::TEXT_BYTES;
 /// The maximum number of samples for each measure and region.
 const SAMPLES_MAX: usize = 100_000;
 
-/// What came of a try.
+/// The outcome of an attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// It stands, for sure.

@@ -26,7 +26,7 @@ use crate::scenario::Scenario;
 /// The token clients use.
 pub const TOKEN: &str = "simulated-secret-of-all-clients";
 
-/// The token of another tenant, who is to see nothing of theirs.
+/// The API token of another tenant, which must see none of the clients' data.
 pub const SPY: &str = "simulated-secret-of-somebody-else";
 
 /// How long whatever starts nodes waits before it starts one again that did not start, or that has failed.

@@ -138,7 +138,7 @@ impl Run {
     }
 }
 
-/// Whether an artifact is one that somebody retires.
+/// Whether a client retires this artifact.
 #[must_use]
 pub fn is_retired(artifact: &str) -> bool {
     artifact.starts_with("r-")
@@ -208,12 +208,12 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_run_in_which_all_is_well_breaks_nothing() {
+    fn a_sound_run_violates_no_invariant() {
         assert_eq!(broken(&sound()), []);
     }
 
     #[test]
-    fn what_was_on_a_disk_that_is_gone_is_not_promised() {
+    fn a_write_is_not_promised_once_all_its_disks_are_lost() {
         let mut run = sound();
         let promised = |run: &Run| run.is_promised(&run.seen.posted["t-1"]);
         run.losses = vec![lost(1, 0), lost(2, 5)];

@@ -101,7 +101,7 @@ mod tests {
     use crate::job::Source;
 
     #[test]
-    fn a_case_that_fails_is_escaped_and_told_whole() {
+    fn a_failing_case_is_escaped_and_reported_in_full() {
         let source = Source::Standard { nodes: 3, seconds: 5 };
         let scenario = Arc::new(source.scenario().unwrap());
         let runs = Runs { source, scenario, options: String::new(), build: "version 1".to_owned() };

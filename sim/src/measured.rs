@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_system_tells_what_a_run_cost() {
+    fn peak_memory_and_cpu_time_are_available() {
         assert!(peak_kib().is_some_and(|kib| kib > 1_000));
         assert!(processor().is_some());
     }

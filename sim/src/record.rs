@@ -94,7 +94,7 @@ pub enum Fate {
     Delivered,
     /// It was dropped when it was sent.
     Lost,
-    /// It had not arrived when the run ended: it was lost on the way, or whom it was for was down or had ended.
+    /// It had not arrived when the run ended: it was lost in transit, or its recipient was down or had exited.
     Open,
     /// It stood still on the way. It may have arrived later.
     Held,
@@ -107,9 +107,9 @@ pub struct Message {
     pub sent: Duration,
     /// When it arrived, if it did.
     pub arrived: Option<Duration>,
-    /// Who sent it.
+    /// The sender.
     pub from: HostIndex,
-    /// To whom.
+    /// The recipient.
     pub to: HostIndex,
     /// The ports of the two.
     pub ports: (u16, u16),

@@ -85,8 +85,8 @@ impl Links {
     }
 }
 
-/// How messages travel between two hosts. Hosts speak TCP, so nothing is lost, doubled or out of order for those who listen:
-/// what is lost on the way comes later, and everything behind it too.
+/// How messages travel between two hosts. Hosts use TCP, so a receiver sees no loss, duplication or reordering:
+/// a lost segment is retransmitted, which delays it and everything behind it.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Link {
     /// The least time a segment takes, one way: 1 ms to 10 s.

@@ -38,7 +38,7 @@ impl Default for Goal {
     }
 }
 
-/// What is wrong with a run, and has to stay so.
+/// The failure of a run, which shrinking must preserve.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Wrong {
     /// A promise is broken.
@@ -193,8 +193,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// What is posted depends on what is answered: where something is not posted, there is time for something new. So it is
-    /// done again until nothing is posted but what was kept.
+    /// Posts depend on responses: omitting one frees time for a new one. So this step is
+    /// repeated until only the kept posts are sent.
     fn fewer_posts(&mut self) -> Result<(), OutOfRuns> {
         loop {
             let all = self.posts();

@@ -16,7 +16,7 @@ use tracing_subscriber::registry::LookupSpan;
 pub struct Vote {
     /// The seat.
     pub seat: String,
-    /// For whom.
+    /// The ballot that the seat voted for.
     pub ballot: (u64, u64, bool),
 }
 

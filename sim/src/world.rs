@@ -112,7 +112,7 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
         counted(|| catch_unwind(AssertUnwindSafe(|| live_through(&mut sim, &mut injector, &mut meter))));
     let ended = ended.unwrap_or_else(|panic| Err(format!("the product panicked: {}", text_of(panic.as_ref()))));
     let lasted = sim.elapsed();
-    // What is left of the nodes is not to be asked any more.
+    // Drop the remaining nodes, and ignore any panic from them.
     drop(catch_unwind(AssertUnwindSafe(|| drop(sim))));
     let verdict = judged(&plan, &hosts, &history, &judge, (injector, votes), ended, lasted)?;
     let (quiet, traffic) = meter.told();
@@ -168,7 +168,7 @@ fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queu
     Ok(Arc::new(hosts))
 }
 
-/// Who is how far from whom.
+/// The network distances between hosts.
 struct Distances {
     /// Names of hosts, and the node each is near.
     names: Vec<(String, u8)>,

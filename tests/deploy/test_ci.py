@@ -328,7 +328,7 @@ def test_a_secret_that_the_job_may_not_read_is_named(job):
     assert "PLIMSOLL_TOKEN is empty" in ran.stderr
 
 
-def test_another_system_is_told_the_way_out(job):
+def test_an_unsupported_platform_fails_with_the_hint_from_the_node(job):
     write_program(job.folder / "bin/uname", "case $1 in -s) echo Darwin ;; -m) echo arm64 ;; esac")
     ran = job.fetch()
     assert (ran.returncode, job.fetched()) == (5, [])

@@ -27,7 +27,7 @@ impl Clock {
         clock
     }
 
-    /// Sets it so many milliseconds ahead of the machine's, or back where that is less than zero: from now on.
+    /// From now on, runs the clock this many milliseconds ahead of the machine's, or behind if the number is negative.
     ///
     /// # Panics
     /// If the file cannot be written.

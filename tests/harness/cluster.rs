@@ -43,9 +43,9 @@ pub struct Cluster {
     sites: Vec<Site>,
     arguments: Vec<&'static str>,
     folder: tempfile::TempDir,
-    /// Whom the nodes believe: kept for its files.
+    /// The CA that the nodes trust, kept so that its files are not removed.
     _authority: Authority,
-    /// What is between them.
+    /// The network between the nodes.
     pub network: Network,
 }
 
@@ -85,7 +85,7 @@ impl Cluster {
     /// # Panics
     /// After another thread's panic.
     pub fn running(&self) -> impl Iterator<Item = u8> + '_ {
-        self.numbers().filter(|number| self.site(*number).node.lock().expect("nobody panicked").is_some())
+        self.numbers().filter(|number| self.site(*number).node.lock().expect("the lock is not poisoned").is_some())
     }
 
     /// The data directory of a node.
@@ -169,7 +169,7 @@ impl Cluster {
             None => start,
         };
         let node = self.network.host(number).inside(|| start.start()).expect("the node comes up");
-        *site.node.lock().expect("nobody panicked") = Some(node);
+        *site.node.lock().expect("the lock is not poisoned") = Some(node);
     }
 
     /// Starts all of them, and waits until they are connected.
@@ -201,7 +201,7 @@ impl Cluster {
     }
 
     fn take(&self, number: u8) -> Node {
-        let node = self.site(number).node.lock().expect("nobody panicked").take();
+        let node = self.site(number).node.lock().expect("the lock is not poisoned").take();
         node.expect("the node runs")
     }
 
@@ -219,7 +219,7 @@ impl Cluster {
     /// If it does not run.
     #[must_use]
     pub fn process_id(&self, number: u8) -> u32 {
-        self.site(number).node.lock().expect("nobody panicked").as_ref().expect("the node runs").process_id()
+        self.site(number).node.lock().expect("the lock is not poisoned").as_ref().expect("the node runs").process_id()
     }
 
     /// Stops a node as an operator does.
@@ -378,7 +378,7 @@ impl Cluster {
 }
 
 impl Drop for Cluster {
-    /// Who looks at a failed test wants to know what the nodes said.
+    /// Prints the end of each node's log if the test has failed.
     fn drop(&mut self) {
         if !thread::panicking() {
             return;
@@ -387,7 +387,7 @@ impl Drop for Cluster {
             let log = self.log(number);
             let lines: Vec<&str> = log.lines().collect();
             let last = lines[lines.len().saturating_sub(40)..].join("\n");
-            // There is nobody to tell that it cannot be told.
+            // A failed write to stderr cannot be reported anywhere.
             let _ = writeln!(std::io::stderr(), "── the log of node {number} ends with\n{last}");
         }
     }
@@ -402,7 +402,7 @@ pub fn until(what: &str, is_so: impl FnMut() -> bool) {
     until_every(LOOK, what, is_so);
 }
 
-/// As [`until`], with so much time between one look and the next.
+/// Like [`until`], with the given interval between polls.
 ///
 /// # Panics
 /// If it does not come about.

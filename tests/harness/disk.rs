@@ -20,7 +20,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// A disk of so many MiB.
+    /// Creates a disk of the given size in MiB.
     ///
     /// # Errors
     /// Why this machine cannot have one.
@@ -28,7 +28,7 @@ impl Disk {
         Self::made(&env::temp_dir(), mebibytes, &[], &[], "defaults")
     }
 
-    /// One that can hold about so many files.
+    /// Creates a disk that can hold about the given number of files.
     ///
     /// # Errors
     /// As [`Disk::new`].
@@ -107,10 +107,10 @@ impl Disk {
         self.mount_point().join("filler")
     }
 
-    /// Fills it but for so many MiB.
+    /// Fills the disk until only `mebibytes` are free.
     ///
     /// # Panics
-    /// If that is not possible, or there are not so many left.
+    /// If that is not possible, or less than `mebibytes` is free.
     pub fn fill_but(&self, mebibytes: u64) {
         let free = free_bytes(&self.mount_point()).expect("a file system tells its room");
         let length = free.checked_sub(mebibytes << 20).expect("there is more room").to_string();
@@ -175,7 +175,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // What is left of a failed test must not keep the device.
+        // A mount left by a failed test must not hold on to the loop device.
         let _ = self.unmount();
         let _ = command("losetup", &["--detach", &self.device]);
     }

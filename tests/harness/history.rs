@@ -28,7 +28,7 @@ pub enum Outcome {
         /// The name of the problem.
         problem: String,
     },
-    /// Nobody knows.
+    /// The client got no definite response.
     Unknown,
 }
 
@@ -149,10 +149,10 @@ impl History {
     /// # Panics
     /// After another thread's panic.
     pub fn record(&self, record: Record) {
-        self.records.lock().expect("nobody panicked").push(record);
+        self.records.lock().expect("the lock is not poisoned").push(record);
     }
 
-    /// Notes that artifacts were retired to which nobody has posted since: each node keeps a tombstone of each.
+    /// Records artifacts that were retired and not posted to since: each node keeps a tombstone for each.
     pub fn retired(&self, artifacts: usize) {
         self.tombstones.fetch_add(artifacts as u64, Ordering::SeqCst);
     }
@@ -164,7 +164,7 @@ impl History {
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "nobody asks whether nothing was recorded")]
     pub fn len(&self) -> usize {
-        self.records.lock().expect("nobody panicked").len()
+        self.records.lock().expect("the lock is not poisoned").len()
     }
 
     /// Everything that cannot be true of copies that have come to rest; empty where all is well.
@@ -173,7 +173,7 @@ impl History {
     /// After another thread's panic.
     #[must_use]
     pub fn violations(&self, copies: &[Copy]) -> Vec<String> {
-        let records = self.records.lock().expect("nobody panicked");
+        let records = self.records.lock().expect("the lock is not poisoned");
         let mut found = refusals(&records);
         for copy in copies {
             if (&copy.digest, copy.facts) != (&copies[0].digest, copies[0].facts) {
@@ -185,8 +185,8 @@ impl History {
     }
 }
 
-/// No request of a test is wrong: one that is refused for what it says was refused wrongly, unless it names a ref that nobody
-/// was known to have opened when it was sent.
+/// Tests send only valid requests, so a refusal of the content is a violation, unless the request names a ref that was not
+/// known to be pending when it was sent.
 fn refusals(records: &[Record]) -> Vec<String> {
     let mut found = Vec::new();
     for record in records {
@@ -294,7 +294,7 @@ impl<'a> Judged<'a> {
         self.found
     }
 
-    /// What was acknowledged is there, what nobody posted is not, and all is as it was answered.
+    /// Checks that acknowledged transitions are present, that unposted ones are absent, and that all match their responses.
     fn transitions(&mut self, posted: &BTreeMap<&str, Posted<'_>>, held: &Artifact) {
         let mut there = BTreeSet::new();
         for transition in &held.transitions {

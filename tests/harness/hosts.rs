@@ -104,7 +104,7 @@ pub struct Host {
 }
 
 impl Network {
-    /// A network of so many hosts, numbered from 1.
+    /// Creates a network with the given number of hosts, numbered from 1.
     ///
     /// # Errors
     /// Why this machine cannot have one.
@@ -201,7 +201,7 @@ impl Host {
         self.filter(&["--append", "INPUT", "--source", &other.address(), "--jump", "DROP"]);
     }
 
-    /// Loses so many percent of all packets that come from other hosts; clients' arrive.
+    /// Drops the given percentage of packets from other hosts. Packets from clients are not dropped.
     ///
     /// # Errors
     /// Why this machine cannot.
@@ -265,7 +265,7 @@ impl Host {
         (bytes("rx"), bytes("tx"))
     }
 
-    /// Pulls its plug: nobody reaches it, no client either.
+    /// Disconnects the host from all other hosts and from clients.
     ///
     /// # Panics
     /// If that is not possible.
@@ -300,14 +300,14 @@ fn port(number: u8) -> String {
     format!("port-{number}")
 }
 
-/// Who certifies the hosts of a cluster.
+/// The certificate authority for the hosts of a cluster.
 #[derive(Debug)]
 pub struct Authority {
     folder: tempfile::TempDir,
 }
 
 impl Authority {
-    /// A new one, which nobody else believes.
+    /// Creates a CA that no other cluster trusts.
     ///
     /// # Panics
     /// If it cannot be made.

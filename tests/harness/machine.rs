@@ -5,13 +5,13 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::process::Command;
 
-/// How often a crash test crashes: a few times where somebody waits, `PLIMSOLL_TEST_ROUNDS` times otherwise.
+/// How often a crash test crashes: `PLIMSOLL_TEST_ROUNDS` times, or twice by default.
 #[must_use]
 pub fn rounds() -> u32 {
     env::var("PLIMSOLL_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(2)
 }
 
-/// From so many rounds on, nobody waits for the tests: `cargo verify --long` asks for as many.
+/// From this number of rounds on, tests may take minutes. `cargo verify --long` sets this number.
 const LONG_ROUNDS: u32 = 20;
 
 /// Whether a test may take minutes.

@@ -70,7 +70,7 @@ pub(crate) fn build(what: [&str; 2]) -> PathBuf {
     folder.to_owned()
 }
 
-/// How much of a node's log is kept, for who looks at a failed test.
+/// How much of a node's log is kept, to print when a test fails.
 const LAST_BYTES: usize = 128 << 10;
 
 /// The end of a node's log.
@@ -239,7 +239,7 @@ fn read(mut response: Response<Body>) -> Result<Answer, ureq::Error> {
     Ok(Answer { status, headers, text })
 }
 
-/// A node must not wait for somebody to read its log.
+/// Drains the node's log, so that the node never blocks on writing it.
 fn keep(mut errors: impl Read + Send + 'static, mut log: impl Write + Send + 'static) {
     thread::spawn(move || std::io::copy(&mut errors, &mut log));
 }
@@ -414,7 +414,7 @@ impl Drop for Node {
         let _ = self.process.wait();
         let last = self.last.lock();
         if thread::panicking() && !last.is_empty() {
-            // There is nobody to tell that it cannot be told.
+            // A failed write to stderr cannot be reported anywhere.
             let _ =
                 writeln!(std::io::stderr(), "── the log of {} ends with\n{}", self.url, String::from_utf8_lossy(&last));
         }

@@ -144,7 +144,7 @@ fn a_node_is_backed_up_to_a_file_under_load_and_restored_with_all_that_it_had_ac
 }
 
 #[test]
-fn later_backups_write_only_what_is_new_and_remove_what_no_kept_one_has() {
+fn later_backups_are_incremental_and_prune_unreferenced_objects() {
     let (node, folder) = filled_node(LARGE_BYTES);
     let backups = folder.path().join("backups");
     let backup = |node: &Node| operate(&node.url, &["backup", text(&backups), "--keep", "2"]).json();

@@ -60,7 +60,7 @@ fn files_are_in_the_bucket_and_come_back_from_there() {
 }
 
 #[test]
-fn a_bucket_that_is_gone_keeps_files_out_until_it_is_back() {
+fn uploads_fail_while_the_bucket_is_down_and_succeed_once_it_is_back() {
     let folder = tempfile::tempdir().unwrap();
     let (data, s3) = (folder.path().join("data"), folder.path().join("s3"));
     let bucket = Bucket::start(&s3);
@@ -76,7 +76,7 @@ fn a_bucket_that_is_gone_keeps_files_out_until_it_is_back() {
 }
 
 #[test]
-fn what_came_before_the_bucket_is_brought_there_and_what_no_file_names_goes() {
+fn existing_files_are_copied_to_a_new_bucket_and_expired_ones_are_removed() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let node = crate::packages::node(folder.path());
@@ -93,7 +93,7 @@ fn what_came_before_the_bucket_is_brought_there_and_what_no_file_names_goes() {
 }
 
 #[test]
-fn a_member_reads_files_of_one_that_is_gone() {
+fn a_member_reads_the_files_of_a_dead_peer_from_the_bucket() {
     let folder = tempfile::tempdir().unwrap();
     let bucket = Bucket::start(&folder.path().join("s3"));
     let host = Ipv4Addr::new(127, 0, 31, 1);

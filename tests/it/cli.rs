@@ -18,7 +18,7 @@ use plimsoll_tests::node::{Node, READ_TOKEN, Start, binary};
 use plimsoll_tests::trace::{pending, resolved, transition};
 use serde_json::{Value, json};
 
-/// Where nobody listens: port 1 is reserved.
+/// A URL without a listener: port 1 is reserved.
 const NOWHERE: &str = "http://127.0.0.1:1";
 
 fn node() -> (Node, tempfile::TempDir) {
@@ -31,7 +31,7 @@ fn post(node: &Node, transition: &Value) -> Value {
 }
 
 #[test]
-fn what_is_posted_is_read_by_each_command() {
+fn get_cursor_and_history_return_the_posted_transitions() {
     let (node, _data) = node();
     let first = post(&node, &transition("spec/1", "t-1", "in_review", &[pending("k")]));
     let last = post(&node, &transition("spec/1", "t-2", "merged", &[resolved("k", 7)]));
@@ -185,7 +185,7 @@ fn each_failure_has_its_exit_code() {
 }
 
 #[test]
-fn what_one_node_can_never_acknowledge_is_not_asked_for_again() {
+fn an_ack_above_the_cluster_size_fails_without_retries() {
     let (node, _data) = node();
     let transition = transition("spec", "t-1", "s", &[]).to_string();
     let began = Instant::now();
@@ -233,7 +233,7 @@ fn completions_are_a_script() {
 }
 
 #[test]
-fn a_measurement_needs_a_server_and_a_floor_says_where_it_is() {
+fn bench_fails_without_a_server_and_bench_floor_prints_its_url() {
     let nobody = run(NOWHERE, &["bench", "cursor", "--max"]);
     assert_eq!((nobody.code, &nobody.problem()["type"]), (3, &json!("urn:plimsoll:client:unreachable")));
     let mut floor = Background::start(command(NOWHERE, &["bench", "floor", "--parse-only", "--listen", "127.0.0.1:0"]));

@@ -8,7 +8,7 @@ use plimsoll_tests::machine::command;
 use plimsoll_tests::node::{BACKUP_TOKEN, Start, binary};
 
 #[test]
-fn any_token_gets_the_program_with_its_digest_and_another_system_a_way_out() {
+fn any_token_can_download_the_program_and_another_platform_gets_a_hint() {
     let folder = tempfile::tempdir().unwrap();
     let node = Start::on(&folder.path().join("data")).start().unwrap();
     let (file, url) = (folder.path().join("plimsoll"), format!("{}/client?system=Linux-{ARCH}", node.url));

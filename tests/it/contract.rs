@@ -1,4 +1,4 @@
-//! The contract of `docs/reference/api.md`, told to a real node over a real socket.
+//! The contract of `docs/reference/api/projections.md`, told to a real node over a real socket.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -242,7 +242,7 @@ fn history_is_newest_first_and_retiring_hides_it() {
 }
 
 #[test]
-fn cursors_in_bulk_tell_what_is_not_here() {
+fn bulk_cursors_return_null_for_unknown_artifacts() {
     let (node, _data) = node();
     node.post(&transition("spec", "t-1", "a", &[]));
     let ask = |ids: &Value| {
@@ -305,7 +305,7 @@ fn events(node: &Node, last: Option<&str>, wanted: usize, between: impl FnOnce()
 }
 
 #[test]
-fn the_change_feed_goes_on_where_it_was_left_also_after_a_restart() {
+fn the_change_feed_resumes_at_its_position_after_a_restart() {
     let (node, data) = node();
     let first = events(&node, None, 1, || drop(node.post(&transition("spec", "t-1", "a", &[]))));
     assert_eq!(first[0].1["artifact_id"], "spec");
@@ -341,7 +341,7 @@ fn a_body_that_does_not_arrive_is_given_up() {
 }
 
 #[test]
-fn a_stop_finishes_what_is_in_flight() {
+fn a_graceful_stop_finishes_requests_in_flight() {
     let (node, data) = node();
     let address = node.url.strip_prefix("http://").unwrap().to_owned();
     let body = transition("spec", "t-1", "a", &[]).to_string();
@@ -371,7 +371,7 @@ fn a_stop_finishes_what_is_in_flight() {
 }
 
 #[test]
-fn a_tenant_that_asks_too_much_is_told_when_to_come_back() {
+fn a_rate_limited_tenant_gets_retry_after() {
     let data = tempfile::tempdir().unwrap();
     let limits = Start::on(data.path()).variable("PLIMSOLL_RATE_PER_SECOND", "1").variable("PLIMSOLL_RATE_BURST", "2");
     let node = limits.start().unwrap();
@@ -383,7 +383,7 @@ fn a_tenant_that_asks_too_much_is_told_when_to_come_back() {
 }
 
 #[test]
-fn metrics_count_what_happened() {
+fn metrics_count_writes_refusals_and_requests() {
     let (node, _data) = node();
     node.post(&transition("spec", "t-1", "a", &[]));
     node.post(&transition("spec", "t-1", "a", &[]));

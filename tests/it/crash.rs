@@ -66,8 +66,8 @@ fn emit(url: &str, emitter: u64, known: &Mutex<Acknowledged>, posted: &AtomicU64
     }
 }
 
-/// Looks for all that was acknowledged before the crash. What was posted while it happened may be there or not, wholly;
-/// `known` is told what is.
+/// Checks that all writes acknowledged before the crash are present. A write in flight may be present or absent, never partial;
+/// `known` is updated with the result.
 pub(crate) fn check(node: &Node, before: &Acknowledged, known: &mut Acknowledged) {
     for (artifact, (posted, token)) in known {
         let whole = node.get(&format!("/projections/{artifact}"));
@@ -81,7 +81,7 @@ pub(crate) fn check(node: &Node, before: &Acknowledged, known: &mut Acknowledged
         let status = whole["status"].as_str().unwrap();
         let there = status[2..].parse::<u64>().unwrap() + 1;
         assert!(there >= acknowledged, "{artifact}: {acknowledged} were acknowledged, the last there is {status}");
-        assert!(there <= *posted + 1, "{artifact}: nobody posted {status}");
+        assert!(there <= *posted + 1, "{artifact}: {status} was never posted");
         let version = whole["committed_version"].as_str().unwrap();
         if there == *posted {
             assert_eq!(version, token, "{artifact}: the token is the one that was given");
@@ -110,16 +110,16 @@ fn kill_and_come_back(engine: &str) {
 }
 
 #[test]
-fn fjall_keeps_what_was_acknowledged_when_it_is_killed() {
+fn fjall_keeps_acknowledged_writes_after_a_kill() {
     kill_and_come_back("fjall");
 }
 
 #[test]
-fn redb_keeps_what_was_acknowledged_when_it_is_killed() {
+fn redb_keeps_acknowledged_writes_after_a_kill() {
     kill_and_come_back("redb");
 }
 
 #[test]
-fn sled_keeps_what_was_acknowledged_when_it_is_killed() {
+fn sled_keeps_acknowledged_writes_after_a_kill() {
     kill_and_come_back("sled");
 }

@@ -49,7 +49,7 @@ fn start_member(folder: &Path, (peer, seed): (&str, &str)) -> Node {
 }
 
 #[test]
-fn damaged_bytes_are_replaced_by_those_of_another_node_before_anybody_gets_them() {
+fn damaged_bytes_are_repaired_from_a_peer_and_never_served() {
     let folder = tempfile::tempdir().unwrap();
     let host = Ipv4Addr::new(127, 0, 32, 1);
     let [here, there] = [(); 2].map(|()| format!("{host}:{}", port(host)));
@@ -68,7 +68,7 @@ fn damaged_bytes_are_replaced_by_those_of_another_node_before_anybody_gets_them(
     until("the other one has them", || second.get(&file).status == 200);
     let last = bytes.len() - 10;
     damage(&data, last);
-    // What is asked for is right on this disk, too.
+    // The requested range is still intact on this disk.
     let part = second.send("GET", &file, &[("range", "bytes=5-20")], b"");
     assert!(part.status == 206 && part.text == bytes[5..=20]);
     assert_eq!(damaged_files(&second), "0");

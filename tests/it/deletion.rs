@@ -40,7 +40,7 @@ fn a_deleted_package_takes_its_bytes_with_it_at_once() {
         let refused = cli::run(&node.url, &["pull", name, text(&folder.path().join("copy"))]);
         assert!(refused.code != 0 && refused.remarks.contains("was deleted"), "{refused:?}");
     }
-    // What was right about it is pushed again.
+    // Push the folder again without the secret.
     fs::remove_file(site.join(".env")).unwrap();
     assert_eq!(cli::run(&node.url, &push).json()["file_count"], json!(1));
     fs::write(site.join(".env"), "TOKEN=secret").unwrap();

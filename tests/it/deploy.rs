@@ -64,7 +64,7 @@ fn builds_with_what_it_copies(file: &str) {
 }
 
 #[test]
-fn the_unit_and_the_container_fit_what_they_run() {
+fn the_systemd_unit_and_the_container_match_the_node_config() {
     let config = example("eu");
     let unit = read("deploy/systemd/plimsoll.service");
     let of_unit = |key: &str| unit.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).expect(key);
@@ -158,7 +158,7 @@ fn alerts() -> Vec<Alert> {
 const TROUBLESHOOTING: &str = "docs/operate/troubleshooting.md";
 
 #[test]
-fn every_alert_says_how_long_how_bad_and_where_to_read_on() {
+fn every_alert_has_a_duration_a_severity_and_a_troubleshooting_section() {
     let alerts = alerts();
     let names: BTreeSet<_> = alerts.iter().map(|alert| alert.name.clone()).collect();
     assert_eq!(names.len(), alerts.len(), "each has a name of its own");
@@ -247,7 +247,7 @@ fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     start.arguments(&arguments).arguments(&addresses).start().unwrap()
 }
 
-/// A port that is free at an address nobody else takes ports of.
+/// A free port at an address that no other test uses.
 pub(crate) fn port(host: Ipv4Addr) -> u16 {
     TcpListener::bind((host, 0)).unwrap().local_addr().unwrap().port()
 }

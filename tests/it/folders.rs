@@ -65,7 +65,7 @@ fn links_within_the_folder_are_pushed_and_pulled() {
 }
 
 #[test]
-fn programs_stay_programs() {
+fn the_executable_bit_survives_push_and_pull() {
     let folder = tempfile::tempdir().unwrap();
     let (site, copy) = (folder.path().join("site"), folder.path().join("copy"));
     fs::create_dir(&site).unwrap();
@@ -145,7 +145,7 @@ fn a_name_has_one_file_whatever_form_of_unicode_it_has() {
 }
 
 #[test]
-fn odd_names_are_told_and_what_is_no_text_is_refused_by_name() {
+fn push_warns_of_names_invalid_on_windows_and_refuses_non_utf8_names() {
     let folder = tempfile::tempdir().unwrap();
     let site = folder.path().join("site");
     fs::create_dir(&site).unwrap();
@@ -170,7 +170,7 @@ fn odd_names_are_told_and_what_is_no_text_is_refused_by_name() {
 }
 
 #[test]
-fn a_push_that_is_refused_tells_what_it_leaves() {
+fn a_refused_push_names_the_package_that_it_leaves_open() {
     let folder = tempfile::tempdir().unwrap();
     let site = folder.path().join("site");
     fs::create_dir(&site).unwrap();

@@ -60,7 +60,7 @@ fn format_1_is_refused_with_the_way_out() {
 /// `plimsoll migrate` of `b26285b` has brought `format-1-redb` to format 4, which leaves the old records in place. `answer.json` is from
 /// that release too.
 #[test]
-fn a_directory_that_a_release_has_migrated_is_whole_and_goes_on() {
+fn a_directory_migrated_by_a_release_is_intact_and_writable() {
     let (name, data) = ("format-1-migrated-redb", tempfile::tempdir().unwrap());
     lay_out(name, data.path());
     let answer: Value = serde_json::from_slice(&fs::read(golden(name).join("answer.json")).unwrap()).unwrap();
@@ -94,17 +94,17 @@ fn format_4_is_whole_and_goes_on(engine: &str) {
 }
 
 #[test]
-fn format_4_under_fjall_is_whole_and_goes_on() {
+fn format_4_under_fjall_is_intact_and_writable() {
     format_4_is_whole_and_goes_on("fjall");
 }
 
 #[test]
-fn format_4_under_redb_is_whole_and_goes_on() {
+fn format_4_under_redb_is_intact_and_writable() {
     format_4_is_whole_and_goes_on("redb");
 }
 
 #[test]
-fn format_4_under_sled_is_whole_and_goes_on() {
+fn format_4_under_sled_is_intact_and_writable() {
     format_4_is_whole_and_goes_on("sled");
 }
 
@@ -132,12 +132,12 @@ fn the_first_ledger_is_whole_and_goes_on(engine: &str) {
 }
 
 #[test]
-fn the_first_ledger_under_fjall_is_whole_and_goes_on() {
+fn the_first_ledger_under_fjall_is_intact_and_writable() {
     the_first_ledger_is_whole_and_goes_on("fjall");
 }
 
 #[test]
-fn the_first_ledger_under_redb_is_whole_and_goes_on() {
+fn the_first_ledger_under_redb_is_intact_and_writable() {
     the_first_ledger_is_whole_and_goes_on("redb");
 }
 
@@ -178,7 +178,7 @@ fn a_damaged_directory_is_a_clear_error_or_still_readable() {
 }
 
 #[test]
-fn a_store_is_opened_once() {
+fn a_second_process_cannot_open_a_store_in_use() {
     let data = tempfile::tempdir().unwrap();
     let _node = Start::on(data.path()).start().unwrap();
     let second = Start::on(data.path()).start().expect_err("the directory is in use");

@@ -87,7 +87,7 @@ fn no_bytes_of_a_peer_break_the_reader_of_frames() {
 
 const BOUND: u32 = FRAME_BYTES_MAX as u32;
 
-/// What is read of a page of so many bytes, by what it claims to have.
+/// Checks how a page of `actual` bytes decodes for each length that it claims.
 fn only_what_is_true_and_fits_is_believed(
     actual: u32,
     page: &Downstream,

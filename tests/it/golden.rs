@@ -1,7 +1,7 @@
 //! Bytes that others hold: what is written today must be what was written before.
 //!
 //! `PLIMSOLL_GOLDEN=write cargo test --test e2e golden` (or `cargo tidy-up`) writes what is missing or has
-//! changed. A new file is a new version; a changed one breaks somebody.
+//! changed. A new file is a new version; a changed one breaks compatibility.
 
 mod environments;
 mod grpc;
@@ -293,7 +293,7 @@ fn golden_frames_of_a_feed() {
 }
 
 #[test]
-fn golden_frames_of_questions() {
+fn golden_frames_of_peer_requests_and_responses() {
     let (tenant, artifact) = (TenantId::parse("acme").unwrap(), ArtifactId::parse("spec-login-flow").unwrap());
     let refs = vec![("acme/web".to_owned(), "k-1".to_owned()), ("acme/api".to_owned(), "k-0".to_owned())];
     let ask = peer::AskRefs { tenant: tenant.clone(), artifact: artifact.clone(), refs };

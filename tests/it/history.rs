@@ -61,13 +61,13 @@ fn two() -> History {
 }
 
 #[test]
-fn what_is_right_is_found_to_be_right() {
+fn a_correct_history_has_no_violations() {
     assert_eq!(two().violations(&[copy(&[(1, 1), (2, 2)]), copy(&[(1, 1), (2, 2)])]), Vec::<String>::new());
 }
 
 /// It may be there, also last, or not.
 #[test]
-fn what_is_unknown_may_be_there_or_not() {
+fn a_write_with_an_unknown_outcome_may_be_present_or_absent() {
     let unknown = || history(vec![(posted(1), accepted(1)), (posted(2), Outcome::Unknown), (posted(3), accepted(3))]);
     assert_eq!(unknown().violations(&[copy(&[(1, 1), (3, 3)])]), Vec::<String>::new());
     assert_eq!(unknown().violations(&[copy(&[(1, 1), (2, 2), (3, 3)])]), Vec::<String>::new());
@@ -75,7 +75,7 @@ fn what_is_unknown_may_be_there_or_not() {
 }
 
 #[test]
-fn what_was_acknowledged_and_is_lost_is_found() {
+fn a_lost_acknowledged_write_is_detected() {
     let mut lacking = copy(&[(2, 2)]);
     lacking.artifacts.get_mut("a").unwrap().projection["produced_refs"] = json!([pending("k-1"), pending("k-2")]);
     only(&two(), lacking, "t-1 was acknowledged, and is not there");
@@ -85,7 +85,7 @@ fn what_was_acknowledged_and_is_lost_is_found() {
 }
 
 #[test]
-fn a_zombie_is_found() {
+fn a_superseded_status_that_wins_is_detected() {
     // Both are there, and the earlier shows, for its stamp is the greater: what the answer did not say.
     let zombie = history(vec![(posted(1), Outcome::Stands), (posted(2), accepted(2))]);
     only(&zombie, copy(&[(1, 3), (2, 2)]), "a zombie");
@@ -99,7 +99,7 @@ fn a_zombie_is_found() {
 }
 
 #[test]
-fn what_nobody_posted_is_found() {
+fn data_that_was_never_posted_is_detected() {
     only(&two(), copy(&[(1, 1), (2, 2), (3, 0)]), "nobody posted t-3");
     let refused = history(vec![(posted(1), accepted(1)), (posted(2), refused(503, "unverifiable-ref"))]);
     only(&refused, copy(&[(1, 1), (2, 0)]), "nobody posted t-2, or it was refused");
@@ -112,7 +112,7 @@ fn what_nobody_posted_is_found() {
 }
 
 #[test]
-fn another_stamp_than_was_told_is_found() {
+fn a_stamp_that_differs_from_the_acknowledged_one_is_detected() {
     only(&two(), copy(&[(1, 0), (2, 2)]), "t-1 was told to have the stamp");
 }
 
@@ -126,7 +126,7 @@ fn copies_that_differ_are_found() {
 }
 
 #[test]
-fn a_ref_that_is_lost_or_open_again_is_found() {
+fn a_resolved_ref_that_is_pending_again_is_detected() {
     let closing = transition("a", "t-3", "s-3", &[resolved("k-1", 5)]);
     let history = history(vec![(posted(1), accepted(1)), (closing, accepted(3))]);
     let mut held = copy(&[(1, 1), (3, 3)]);
@@ -138,11 +138,11 @@ fn a_ref_that_is_lost_or_open_again_is_found() {
 }
 
 #[test]
-fn a_409_for_what_was_open_is_found() {
+fn a_409_for_an_acknowledged_pending_ref_is_detected() {
     let closing = || transition("a", "t-3", "s-3", &[resolved("k-1", 5)]);
     let unknown = || refused(409, "unknown-pending-ref");
     only(&history(vec![(posted(1), accepted(1)), (closing(), unknown())]), copy(&[(1, 1)]), "t-3 was refused");
-    // It came before, or nobody knew that it was open.
+    // The resolution came first, or the post that opened the ref was never acknowledged.
     let before = history(vec![(closing(), unknown()), (posted(1), accepted(1))]);
     assert_eq!(before.violations(&[copy(&[(1, 1)])]), Vec::<String>::new());
     let lost = history(vec![(posted(1), Outcome::Unknown), (closing(), unknown()), (posted(2), accepted(2))]);

@@ -1,4 +1,4 @@
-//! The map of `docs/internals/architecture.md`: who sees whom, and what is named in one place only.
+//! The map of `docs/internals/architecture.md`: the allowed dependencies, and the names that only one place may use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -50,7 +50,7 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
 ];
 
 #[test]
-fn crates_see_only_what_the_map_lists() {
+fn crates_have_only_the_dependencies_in_the_architecture_map() {
     let output = command("cargo", &["metadata", "--format-version", "1", "--no-deps", "--offline"]).unwrap();
     let metadata: Value = serde_json::from_str(&output).unwrap();
     let mut edges = BTreeMap::new();
@@ -73,7 +73,7 @@ fn crates_see_only_what_the_map_lists() {
 
 /// The rules may not wait, do IO, know the time or draw lots: no dependency that could bring that in.
 #[test]
-fn the_rules_depend_on_what_cannot_touch_the_world() {
+fn the_domain_crate_has_only_pure_dependencies() {
     let manifest = fs::read_to_string(root().join("crates/domain/Cargo.toml")).unwrap();
     let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
     let names: Vec<&str> =

@@ -73,7 +73,7 @@ fn a_package_is_made_filled_closed_and_read() {
     assert_eq!(node.get(&manifest).problem(), "package-open");
     let closed = finalize(&node, &package, &[("idempotency-key", "close-1")]);
     assert_eq!((closed.status, &closed.json()["file_count"]), (200, &json!(3)), "{closed:?}");
-    // The repeat is told the same, and somebody else that it is closed.
+    // A retry gets the same response, and any other request gets a conflict.
     assert_eq!(finalize(&node, &package, &[("idempotency-key", "close-1")]).json(), closed.json());
     let again = finalize(&node, &package, &[]);
     assert_eq!((again.status, again.problem()), (409, "package-finalized".into()));
@@ -156,7 +156,7 @@ fn many_clients_get_the_right_parts_of_a_large_file() {
 }
 
 #[test]
-fn what_breaks_a_rule_is_refused_and_says_which() {
+fn invalid_package_requests_are_refused_with_the_field_or_problem() {
     let folder = tempfile::tempdir().unwrap();
     let node = node(folder.path());
     let body = json!({"name": "site", "producer": "ci", "subject": "s", "retention_class": "for-ages"}).to_string();
@@ -181,7 +181,7 @@ fn what_breaks_a_rule_is_refused_and_says_which() {
     let unknown = json!({"relative_path": "x", "media_type": "text/plain", "content_address": format!("blake3:{}", "0".repeat(64))});
     let unknown = node.send("POST", &format!("/packages/{package}/files"), &[JSON], unknown.to_string().as_bytes());
     assert_eq!(unknown.problem(), "bytes-not-here");
-    // Whoever may only read makes nothing, and whoever says nothing reads nothing.
+    // A read-only token cannot create a package, and a request without a token cannot read.
     let reader = format!("Bearer {READ_TOKEN}");
     assert_eq!(node.send("POST", "/packages", &[JSON, ("authorization", &*reader)], body.as_bytes()).status, 403);
     assert_eq!(node.send("GET", "/packages", &[("authorization", "")], b"").status, 401);
@@ -206,7 +206,7 @@ fn push(url: &str, folder: &Path) -> Value {
 }
 
 #[test]
-fn a_folder_is_pushed_and_pulled_and_only_what_is_new_travels() {
+fn a_folder_is_pushed_and_pulled_and_only_changed_files_are_fetched_again() {
     let folder = tempfile::tempdir().unwrap();
     let (site, copy) = (folder.path().join("site"), folder.path().join("copy"));
     make_folder(&site);
@@ -332,9 +332,9 @@ fn a_package_expires_and_its_bytes_go_unless_another_one_has_them() {
     assert!(node.stop().success());
 }
 
-/// Before anything is made that nobody could use.
+/// The push is refused before it creates an unusable package.
 #[test]
-fn a_folder_that_cannot_be_a_package_is_refused_and_what_may_be_secret_is_named() {
+fn push_refuses_an_invalid_folder_and_warns_of_likely_secrets() {
     let folder = tempfile::tempdir().unwrap();
     let site = folder.path().join("site");
     make_folder(&site);

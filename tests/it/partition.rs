@@ -1,8 +1,8 @@
-//! Nodes on hosts of their own, with mutual TLS between them, and what networks, processes, disks, clocks and those
-//! who copy directories do to them.
+//! Nodes on separate hosts with mutual TLS, under faults of networks, processes, disks and clocks, and with
+//! copied data directories.
 //!
-//! Every scenario ends alike: all nodes hold the same, everything that was acknowledged is everywhere, nothing is there that
-//! nobody posted, no status has come back over a later one, and nobody was told that a ref is unknown which was known.
+//! Every scenario ends with the same checks: all nodes hold the same data, every acknowledged write is everywhere, no unposted
+//! data exists, no status has replaced a later one, and no known ref was reported as unknown.
 
 mod answers;
 mod builds;

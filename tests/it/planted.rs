@@ -56,7 +56,7 @@ fn only_the_simulation_turns_planted_bugs_on() {
 }
 
 #[test]
-fn each_planted_bug_is_in_the_product_and_told_of() {
+fn each_planted_bug_is_in_the_product_and_documented() {
     let mut product = String::new();
     for path in crate::tidy::tracked(&["rs"]) {
         if path.starts_with("crates/") && path != "crates/domain/src/planted.rs" {

@@ -39,17 +39,17 @@ fn cut_and_come_back(engine: &str) {
 }
 
 #[test]
-fn fjall_keeps_what_was_acknowledged_when_the_power_goes() {
+fn fjall_keeps_acknowledged_writes_after_a_power_cut() {
     cut_and_come_back("fjall");
 }
 
 #[test]
-fn redb_keeps_what_was_acknowledged_when_the_power_goes() {
+fn redb_keeps_acknowledged_writes_after_a_power_cut() {
     cut_and_come_back("redb");
 }
 
 #[test]
-fn sled_keeps_what_was_acknowledged_when_the_power_goes() {
+fn sled_keeps_acknowledged_writes_after_a_power_cut() {
     cut_and_come_back("sled");
 }
 

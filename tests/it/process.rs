@@ -1,4 +1,4 @@
-//! The process as a supervisor sees it: signals, exit codes, and a log that nobody reads.
+//! The process as a supervisor sees it: signals, exit codes, and a blocked log pipe.
 
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -19,7 +19,7 @@ fn serve(data: &std::path::Path, listen: &str) -> Command {
 }
 
 #[test]
-fn what_passes_by_itself_has_another_exit_code_than_what_has_to_be_put_right() {
+fn transient_startup_failures_and_config_errors_have_different_exit_codes() {
     let folder = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port_taken = finish(serve(folder.path(), &taken.local_addr().unwrap().to_string()), "");
@@ -32,7 +32,7 @@ fn what_passes_by_itself_has_another_exit_code_than_what_has_to_be_put_right() {
 }
 
 #[test]
-fn a_node_that_is_told_to_stop_serves_on_until_balancers_know_or_a_second_signal() {
+fn a_node_drains_after_sigterm_until_a_second_signal() {
     let folder = tempfile::tempdir().unwrap();
     let node = Start::on(folder.path()).variable("PLIMSOLL_DRAIN_S", "3600").start().unwrap();
     node.signal("HUP");
@@ -47,7 +47,7 @@ fn a_node_that_is_told_to_stop_serves_on_until_balancers_know_or_a_second_signal
 }
 
 #[test]
-fn a_log_that_nobody_reads_holds_up_neither_requests_nor_the_end() {
+fn a_blocked_log_pipe_delays_neither_requests_nor_shutdown() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = serve(folder.path(), "127.0.0.1:0");
     command.env("PLIMSOLL_LOG", "trace").env("PLIMSOLL_DRAIN_S", "0");
@@ -69,12 +69,12 @@ fn a_log_that_nobody_reads_holds_up_neither_requests_nor_the_end() {
         }
         (0..500).for_each(|_| drop(client.get("/healthz").unwrap()));
     }
-    assert!(lost() > 0, "the log is read by somebody");
+    assert!(lost() > 0, "no log line was dropped, so the pipe is not blocked");
     assert_eq!(client.get("/healthz").unwrap().status, 200);
     machine::command("kill", &["-TERM", &process.id().to_string()]).unwrap();
     let told = Instant::now();
     while process.try_wait().unwrap().is_none() {
-        assert!(told.elapsed() < PATIENCE, "it waits for somebody to read");
+        assert!(told.elapsed() < PATIENCE, "shutdown blocks on the log pipe");
         thread::sleep(Duration::from_millis(50));
     }
 }

@@ -78,17 +78,17 @@ fn comes_over_a_full_disk(engine: &str) {
 }
 
 #[test]
-fn fjall_comes_over_a_full_disk() {
+fn fjall_recovers_from_a_full_disk() {
     comes_over_a_full_disk("fjall");
 }
 
 #[test]
-fn redb_comes_over_a_full_disk() {
+fn redb_recovers_from_a_full_disk() {
     comes_over_a_full_disk("redb");
 }
 
 #[test]
-fn sled_comes_over_a_full_disk() {
+fn sled_recovers_from_a_full_disk() {
     comes_over_a_full_disk("sled");
 }
 
@@ -101,26 +101,26 @@ fn comes_over_failed_syncs(engine: &str) {
 }
 
 #[test]
-fn fjall_comes_over_failed_syncs() {
+fn fjall_recovers_from_failed_syncs() {
     comes_over_failed_syncs("fjall");
 }
 
 #[test]
-fn redb_comes_over_failed_syncs() {
+fn redb_recovers_from_failed_syncs() {
     comes_over_failed_syncs("redb");
 }
 
 #[test]
-fn sled_comes_over_failed_syncs() {
+fn sled_recovers_from_failed_syncs() {
     comes_over_failed_syncs("sled");
 }
 
 #[test]
-fn a_node_without_inodes_says_so_and_goes_on() {
+fn a_node_reports_inode_exhaustion_and_recovers() {
     let Some(disk) = disk("a disk without inodes", Disk::with_inodes(600, 512)) else { return };
     let node = Start::on(&disk.mount_point().join("data")).start().unwrap();
     disk.take_all_inodes();
-    // What is under way when it is noticed may be kept, and is told so.
+    // Writes in flight when the shortage is detected may be kept, and their responses say so.
     let refused = post_until(&node, "lacking", |answer| answer.status == 507);
     assert_eq!(refused.problem(), "disk-full");
     assert!(refused.json()["detail"].as_str().unwrap().contains("inodes"), "{refused:?}");

@@ -21,7 +21,7 @@ pub(crate) fn tracked(endings: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn no_file_holds_two_concepts() {
+fn no_source_file_exceeds_the_line_limit() {
     let mut long = Vec::new();
     for path in tracked(&["rs"]) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
@@ -66,7 +66,7 @@ fn no_file_names_the_machine_it_was_written_on() {
 /// Which branch of a `select!` that is not biased is looked at first is drawn by the runtime: a run of the simulation could
 /// not be repeated.
 #[test]
-fn nothing_is_left_to_the_chance_of_the_runtime() {
+fn every_select_is_biased() {
     let mut found = Vec::new();
     for path in tracked(&["rs"]) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
@@ -79,7 +79,7 @@ fn nothing_is_left_to_the_chance_of_the_runtime() {
 }
 
 #[test]
-fn the_top_level_is_the_one_of_the_map() {
+fn the_top_level_has_only_the_allowed_entries() {
     let allowed = [
         "crates",
         "sim",

@@ -77,7 +77,7 @@ fn an_upload_becomes_a_file_and_leaves_nothing_behind() {
     assert_eq!(node.get(&given_up).status, 404);
     assert_eq!(begin_named().problem(), "upload-ended");
     for bytes in [b"not".as_slice(), b" yet"] {
-        until("what was given up is gone", || on_disk(folder.path(), bytes) == 0);
+        until("the abandoned bytes are removed", || on_disk(folder.path(), bytes) == 0);
     }
     assert_eq!(on_disk(folder.path(), b"as one."), 1);
     assert_eq!(complete(&node, &given_up, &empty).problem(), "upload-ended");

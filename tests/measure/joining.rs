@@ -35,7 +35,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     Ok(())
 }
 
-/// How fast it is where nobody else wants anything.
+/// Measures the join without any other load.
 fn alone(cluster: &Cluster, table: &mut Table) {
     let taken = join(cluster);
     let rate = f64::from(FACTS) / taken;

@@ -36,7 +36,7 @@ pub(crate) fn free_ports(count: usize) -> Vec<u16> {
     listeners.iter().map(|listener| listener.local_addr().expect("it has one").port()).collect()
 }
 
-/// Writes, one kind after the other, so that nobody has a better machine.
+/// Measures writes, alternating between the kinds so that all get the same conditions.
 pub(crate) fn commands(table: &mut Table) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let etcd = Etcd::start(folder.path())?;
@@ -104,7 +104,7 @@ fn fail_over(nodes: &mut Nodes) -> f64 {
     taken
 }
 
-/// What a million events cost who starts, who looks after them, and who comes anew.
+/// The cost of a million events for startup, for verification and for a joining node.
 pub(crate) fn events(table: &mut Table) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let mut nodes = Nodes::start(folder.path(), 2);

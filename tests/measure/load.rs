@@ -21,19 +21,19 @@ impl Found {
     /// The figures of one operation in a report of `plimsoll bench`.
     pub(crate) fn in_report(report: &Value, operation: &str) -> Self {
         let operations = report["operations"].as_array().expect("a report has operations");
-        let of = operations.iter().find(|found| found["operation"] == operation).expect("what was asked for was done");
+        let of = operations.iter().find(|found| found["operation"] == operation).expect("the operation is reported");
         let figure = |value: &Value| value.as_f64().expect("a number");
         let [p50_ms, p99_ms, p999_ms] = ["p50", "p99", "p999"].map(|name| figure(&of["latency_us"][name]) / 1_000.0);
         Self { items: figure(&of["items"]), per_second: figure(&of["items_per_second"]), p50_ms, p99_ms, p999_ms }
     }
 }
 
-/// Offers so many posts a second to a node, or as many as it takes.
+/// Offers `rate` posts a second to a node, or as many as it accepts.
 pub(crate) fn posts(cluster: &Cluster, number: u8, rate: Option<u32>, time: Duration) -> Found {
     bench(cluster, number, "post", rate, time)
 }
 
-/// Reads so many cursors a second.
+/// Reads `rate` cursors a second.
 pub(crate) fn cursors(cluster: &Cluster, number: u8, rate: u32, time: Duration) -> Found {
     bench(cluster, number, "cursor", Some(rate), time)
 }
@@ -47,7 +47,7 @@ fn bench(cluster: &Cluster, number: u8, operation: &str, rate: Option<u32>, time
     Found::in_report(&run.json(), operation)
 }
 
-/// Imports so many new transitions at a node, ten an artifact, each with a ref. Returns how long that took.
+/// Imports `count` new transitions at a node, ten per artifact, each with a ref. Returns the elapsed time.
 pub(crate) fn import(cluster: &Cluster, number: u8, name: &str, count: u32) -> Duration {
     let mut lines = String::new();
     for transition in 0..count {

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_for_debugging_holds_no_secret() {
+    fn debug_output_redacts_the_token() {
         let arguments = Arguments::try_parse_from(["plimsoll", "list", "--token", "sesame"]).unwrap();
         let printed = format!("{arguments:?}");
         assert!(printed.contains("redacted") && !printed.contains("sesame"), "{printed}");
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused_with_exit_code_2() {
+    fn invalid_arguments_are_refused_with_exit_code_2() {
         for line in [
             &["plimsoll", "cursor", "a", "--wait", "61"][..],
             &["plimsoll", "list", "--timeout", "0"],

@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_this_machine_is_served_with_a_token_that_everybody_knows() {
+    fn dev_listens_only_on_loopback_addresses() {
         for address in ["0.0.0.0:7171", "[::]:0", "192.0.2.7:7171", "[::ffff:192.0.2.7]:1"] {
             let refused = check_listen(Some(address.parse().unwrap())).unwrap_err();
             assert!(matches!(refused, Failure::Config { detail } if detail.contains("plimsoll serve")), "{address}");

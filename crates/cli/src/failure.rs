@@ -298,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refused_input_is_told_as_its_problem() {
+    fn refused_input_is_reported_as_its_problem_document() {
         let failure = Failure::Input(Problem::new(Kind::NotJson, "line 3 is cut off"));
         assert_eq!(failure.exit(), Exit::Refused);
         assert_eq!(failure.document().unwrap()["type"], "urn:plimsoll:problem:not-json");
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_url_is_a_matter_of_configuration() {
+    fn an_unusable_url_is_a_configuration_error() {
         let failure = Failure::from(ConfigError::HttpsNotSupported { url: "https://a".to_owned() });
         assert_eq!(failure.exit(), Exit::Config);
         assert_eq!(failure.document().unwrap()["type"], "urn:plimsoll:client:config");

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_text_tells_what_was_done() {
+    fn the_summary_differs_for_a_dry_run_a_real_run_and_a_current_store() {
         let migration = Migration { from: 1, to: 3, facts: 3, rows: 4 };
         assert_eq!(text(&migration, Run::Dry), "would migrate from format 1 to 3: 3 facts to read, 4 rows to write");
         assert_eq!(text(&migration, Run::Real), "migrated from format 1 to 3: 3 facts read, 4 rows written");

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn notices_are_written_at_once_and_for_people_only() {
+    fn failover_notices_are_printed_at_once_and_only_in_text_format() {
         let switch = |reason| Switch { from: "http://a".to_owned(), to: "http://b".to_owned(), reason };
         let notice = "plimsoll: http://a: the node is not ready; switching to http://b\n";
         for (format, expected) in [(Format::Text, notice), (Format::Json, "")] {
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_screen_is_cleared_on_a_terminal_only_and_for_people_only() {
+    fn the_screen_is_cleared_only_on_a_terminal_and_in_text_format() {
         for (format, is_terminal, expected) in
             [(Format::Text, true, "\u{1b}[2J\u{1b}[H"), (Format::Text, false, ""), (Format::Json, true, "")]
         {
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manifest_is_in_lines_on_a_terminal_and_as_it_is_elsewhere() {
+    fn a_manifest_is_pretty_printed_on_a_terminal_and_unchanged_elsewhere() {
         let json = "{\"a\":[1,\"\u{85}\"]}";
         for (is_terminal, expected) in
             [(true, "{\n  \"a\": [\n    1,\n    \"\\u0085\"\n  ]\n}\n"), (false, "{\"a\":[1,\"\u{85}\"]}\n")]

@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_there_is_a_matter_of_configuration() {
+    fn a_missing_config_file_is_a_configuration_error() {
         let parent = tempfile::tempdir().unwrap();
         let arguments = ServeArguments {
             file: Some(parent.path().join("none.toml")),
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_of_ours_that_is_not_unicode_is_refused_and_one_of_others_passed_over() {
+    fn a_non_unicode_variable_is_refused_only_if_it_has_the_plimsoll_prefix() {
         let not_unicode = || OsString::from_vec(vec![0xff]);
         let others =
             [("LANG".into(), not_unicode()), (not_unicode(), "x".into()), ("PLIMSOLL_LISTEN".into(), "x".into())];

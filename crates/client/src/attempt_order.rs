@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_to_stay_stays_and_what_can_only_pass_elsewhere_is_tried_once_at_each() {
+    fn a_pinned_request_stays_at_its_endpoint_and_a_rerouted_one_tries_each_once() {
         let places = |reach| attempts(&endpoints(3), policy(3), reach).iter().map(|(at, _)| *at).collect::<Vec<_>>();
         assert_eq!(places(Reach::Here), [0, 0, 0]);
         assert_eq!(places(Reach::Elsewhere), [0, 1, 2]);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rest_without_end_is_the_end() {
+    fn an_unbounded_retry_after_gives_up() {
         let order = endpoints(1);
         let situation =
             Situation { order: &order, policy: policy(9), now: Instant::now(), elapsed: Duration::ZERO, draw: 0 };

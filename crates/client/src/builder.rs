@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused_before_anything_is_sent() {
+    fn an_invalid_token_or_a_zero_timeout_is_refused_by_the_builder() {
         let builder = || Client::builder("http://127.0.0.1:7171");
         assert_eq!(refusal(builder().token("two words")), ConfigError::InvalidToken);
         assert_eq!(refusal(builder().token("")), ConfigError::InvalidToken);

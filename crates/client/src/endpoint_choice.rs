@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_to_answer_is_a_choice_and_a_clearly_nearer_one_a_better_one() {
+    fn the_first_endpoint_to_respond_is_chosen_until_a_clearly_nearer_one_responds() {
         let now = Instant::now();
         let mut choice = EndpointChoice::new(3);
         assert!(!choice.has_choice());
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_answers_it_is_the_first() {
+    fn the_first_endpoint_is_chosen_when_none_is_ready() {
         let now = Instant::now();
         let mut choice = EndpointChoice::new(2);
         choice.sampled(A, Sample::NotReady, now);
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn it_stays_until_another_is_clearly_nearer() {
+    fn the_endpoint_changes_only_when_another_is_clearly_nearer() {
         let now = Instant::now();
         let mut choice = surveyed(now);
         for _ in 0..20 {
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn one_measurement_that_is_off_does_not_move_it() {
+    fn one_latency_outlier_does_not_cause_a_failover() {
         let now = Instant::now();
         let mut choice = surveyed(now);
         assert_eq!(choice.sampled(A, ready(120), now), None, "10 ms become 37.5 ms, and 50 ms are B's");
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_failure_it_goes_to_the_nearest_of_the_others_and_back_when_home_is() {
+    fn failover_picks_the_next_nearest_endpoint_and_fails_back_on_recovery() {
         let now = Instant::now();
         let mut choice = surveyed(now);
         assert_eq!(choice.failed(A, None, now), Some(Failover { from: A, to: B }));
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn it_goes_back_home_also_where_the_other_is_about_as_near() {
+    fn failback_happens_even_if_the_other_endpoint_is_equally_near() {
         let now = Instant::now();
         let mut choice = EndpointChoice::new(2);
         choice.sampled(B, ready(10), now);
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_asked_to_be_left_alone_is_not_back_before() {
+    fn failback_waits_until_retry_after_has_passed() {
         let now = Instant::now();
         let mut choice = surveyed(now);
         choice.failed(A, Some(Duration::from_secs(7)), now);
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_survey_is_due_at_first_and_then_at_an_interval_that_is_shorter_away_from_home() {
+    fn surveys_run_at_the_start_and_more_often_after_a_failover() {
         let began = Instant::now();
         let mut choice = EndpointChoice::new(2);
         assert!(choice.begin_survey(began));
@@ -358,7 +358,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_talks_to_one_that_is_up_and_changes_for_a_reason_only(events in events()) {
+        fn the_chosen_endpoint_is_up_and_changes_only_on_failure_failback_or_latency(events in events()) {
             let mut choice = EndpointChoice::new(3);
             let mut now = Instant::now();
             for (pause, event) in events {

@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_is_not_an_unknown_outcome_and_a_failure_is() {
+    fn a_refusal_is_not_applied_and_a_server_failure_has_an_unknown_outcome() {
         let outcome = |kind| Cause::Problem(Box::new(Problem::new(kind, ""))).outcome();
         assert_eq!(outcome(Kind::RateLimited), Outcome::NotApplied);
         assert_eq!(outcome(Kind::Overloaded), Outcome::NotApplied);

@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_wait_out_the_drift_only_after_another_node_took_some() {
+    fn a_batch_waits_out_clock_drift_only_after_switching_nodes() {
         let (a, b, now) = (EndpointIndex::new(0), EndpointIndex::new(1), Instant::now());
         let mut recent_writes = RecentWrites::default();
         assert_eq!(recent_writes.pause_before(a, now), Duration::ZERO);

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_seed_draws_the_same_and_another_does_not() {
+    fn jitter_is_determined_by_its_seed() {
         let draws = |seed| {
             let jitter = crate::SplitMix64::new(seed);
             [jitter.draw(), jitter.draw(), jitter.draw()]

@@ -255,7 +255,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_written_is_read(id in "[!-~]{1,20}", lines in prop::collection::vec("[^\\p{Cc}]{0,20}", 1..5)) {
+        fn any_event_round_trips_through_the_parser(id in "[!-~]{1,20}", lines in prop::collection::vec("[^\\p{Cc}]{0,20}", 1..5)) {
             let mut stream = format!("id: {id}\nevent: change\n");
             for line in &lines {
                 stream.push_str(&format!("data: {line}\n"));

@@ -59,7 +59,7 @@ async fn post(script: Vec<Reply>, options: &PostOptions) -> (Result<Posted, crat
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_post_carries_what_the_contract_asks() {
+async fn a_post_has_the_path_headers_and_body_of_the_contract() {
     let options = PostOptions { ack: NonZeroU32::new(2), ..if_match() };
     let (result, seen) = post(vec![Reply::json(201, &accepted())], &options).await;
     assert!(matches!(result.unwrap(), Posted::Accepted(body) if body.committed_version == TOKEN));
@@ -127,7 +127,7 @@ async fn a_refusal_is_not_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn retries_end_and_tell_that_the_outcome_is_unknown() {
+async fn exhausted_retries_after_a_lost_response_report_an_unknown_outcome() {
     let began = Instant::now();
     let script = std::iter::once(Reply::Drop).chain((0..9).map(|_| Reply::Refuse));
     let (result, _) = post(script.collect(), &PostOptions::default()).await;
@@ -138,13 +138,13 @@ async fn retries_end_and_tell_that_the_outcome_is_unknown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn never_reaching_the_node_leaves_nothing_behind() {
+async fn a_post_that_never_connects_is_reported_as_not_applied() {
     let (result, _) = post((0..10).map(|_| Reply::Refuse).collect(), &PostOptions::default()).await;
     assert_eq!(result.unwrap_err().outcome(), Outcome::NotApplied);
 }
 
 #[tokio::test(start_paused = true)]
-async fn under_replicated_says_that_the_transition_stands() {
+async fn under_replicated_is_reported_as_applied() {
     let options = PostOptions { ack: NonZeroU32::new(2), ..PostOptions::default() };
     let (result, _) = post(vec![Reply::problem(Kind::UnderReplicated)], &options).await;
     let error = result.unwrap_err();
@@ -201,7 +201,7 @@ async fn a_delete_is_repeated_only_while_it_certainly_did_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_delete_under_a_token_is_repeated_and_finds_its_own_work() {
+async fn a_conditional_delete_is_retried_and_detects_that_it_was_already_applied() {
     let moved = || Reply::problem(Kind::ProjectionMoved);
     let gone = || Reply::problem(Kind::NotProjected);
     for (script, expected) in [
@@ -219,7 +219,7 @@ async fn a_delete_under_a_token_is_repeated_and_finds_its_own_work() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cursor_waits_for_what_is_left_of_the_wait() {
+async fn a_retried_long_poll_asks_only_for_the_remaining_wait() {
     let node = Node::new([Reply::Silence, Reply::empty(304)]);
     let client = Client::builder("http://node.test/base/")
         .timeout(Duration::from_secs(2))
@@ -292,7 +292,7 @@ async fn an_answer_beyond_the_bound_is_not_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_of_another_program_is_told_apart() {
+async fn a_response_from_another_kind_of_server_is_reported_as_unexpected() {
     let node = Node::new([Reply::stream("text/html", &["<html>"]), Reply::empty(302), Reply::empty(404)]);
     let client = node.client();
     for _ in 0..3 {
@@ -303,7 +303,7 @@ async fn an_answer_of_another_program_is_told_apart() {
 }
 
 #[tokio::test]
-async fn nobody_listening_is_a_connect_error() {
+async fn a_closed_port_is_a_connect_error() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     drop(listener);
@@ -322,7 +322,7 @@ async fn a_wait_longer_than_nodes_grant_goes_on_in_another_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_program_is_told_what_it_waits_for() {
+async fn the_retry_callback_gets_the_url_and_the_reason() {
     let node = Node::new([Reply::retry_after(Kind::NoMajority, 3), Reply::json(200, &cursor())]);
     let (told, retries) = std::sync::mpsc::channel();
     let client = node.client_of(|builder| builder.on_retry(move |retry| told.send(retry.clone()).unwrap()));
@@ -333,7 +333,7 @@ async fn a_program_is_told_what_it_waits_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_needs_an_upgrade_is_not_asked_for_again() {
+async fn upgrade_needed_is_not_retried() {
     let node = Node::new([Reply::retry_after(Kind::UpgradeNeeded, 1)]);
     assert!(node.client().cursor("spec/login", &CursorQuery::default()).await.is_err());
     assert_eq!(node.finished().len(), 1);

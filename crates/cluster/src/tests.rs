@@ -66,7 +66,7 @@ impl Connector for Net {
                     _ended = tokio::io::copy_bidirectional(&mut outgoing, &mut incoming) => return,
                     _hung = hung.changed() => {}
                 }
-                // Nothing comes through any more, and nobody is told.
+                // The connection forwards nothing more, and neither end gets an error.
                 std::future::pending::<()>().await;
             });
             Ok(Box::new(near) as Box<dyn Stream>)
@@ -84,7 +84,7 @@ pub(crate) struct Member {
     writer: JoinHandle<()>,
 }
 
-/// What is told of a node that is started.
+/// The parameters for starting a node.
 pub(crate) struct Spec {
     pub(crate) number: u8,
     /// The node id its data directory has, if that is new.

@@ -81,7 +81,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// Addresses end in 1 where somebody answers after 10 ms, in 2 where the connection is refused at once, and in 3 where nobody answers.
+    /// An address that ends in 1 accepts after 10 ms, one in 2 refuses at once, and one in 3 never responds.
     async fn simulated(address: SocketAddr) -> io::Result<SocketAddr> {
         match address.ip().to_string().chars().next_back() {
             Some('1') => sleep(Duration::from_millis(10)).await,
@@ -98,14 +98,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_address_that_leads_nowhere_costs_its_head_start() {
+    async fn an_unresponsive_address_delays_the_next_attempt_by_its_head_start() {
         let (winner, took) = won(&["[2001:db8::3]:1", "10.0.0.3:1", "10.0.0.1:1"]).await;
         assert_eq!(winner, Ok(address("10.0.0.1:1")));
         assert_eq!(took.as_millis(), 510);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_that_refuses_costs_nothing_and_the_first_to_refuse_is_told() {
+    async fn a_refused_connection_adds_no_delay_and_the_first_error_is_reported() {
         let (winner, took) = won(&["10.0.0.2:1", "10.0.0.1:1"]).await;
         assert_eq!((winner, took.as_millis()), (Ok(address("10.0.0.1:1")), 10));
         assert_eq!(won(&["10.0.0.2:1", "10.1.0.2:1"]).await.0, Err("10.0.0.2:1".to_owned()));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn families_take_turns() {
+    fn ipv6_and_ipv4_addresses_alternate() {
         let addresses = ["[::1]:1", "[::2]:1", "[::3]:1", "10.0.0.1:1"].map(address);
         let expected = ["[::1]:1", "10.0.0.1:1", "[::2]:1", "[::3]:1"].map(address);
         assert_eq!(in_turn(addresses), expected);

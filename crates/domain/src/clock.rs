@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_was_told_here_is_never_from_the_future() {
+    fn a_stamp_issued_by_this_node_is_never_refused_as_from_the_future() {
         let mut clock = Clock::resume(NodeId::new(1), UnixNanos::default(), DRIFT);
         let (ahead, right) = (UnixNanos::new(3_600_000_000_000), UnixNanos::new(1_000));
         let told = clock.stamp(ahead);
@@ -180,7 +180,7 @@ mod tests {
         assert_eq!(clock.observe_told(right, told), Ok(()));
         assert!(clock.stamp(right) > told);
         let later = Timestamp { time: UnixNanos::new(told.time.get() + 9), ..told };
-        assert!(clock.observe_told(right, later).is_err(), "nobody here has told that");
+        assert!(clock.observe_told(right, later).is_err(), "this node never issued that stamp");
     }
 
     #[test]

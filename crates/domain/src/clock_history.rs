@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn no_time_is_past_because_the_clock_was_ahead_for_a_while() {
+    fn a_temporary_forward_clock_jump_does_not_advance_the_past_time() {
         let mut history = ClockHistory::default();
         let (hour, month) = (3_600, 30 * 86_400);
         for second in 0..3 * hour {
@@ -73,7 +73,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_time_is_past_when_no_reading_was_before_it(
+        fn the_past_time_never_exceeds_a_reading_within_the_wait(
             readings in prop::collection::vec((0_u64..900, 0_u64..20), 1..60),
             wait in 0_u64..=7_200,
         ) {

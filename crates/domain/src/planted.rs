@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_read_back_as_what_they_name() {
+    fn bug_names_round_trip() {
         for bug in Bug::ALL {
             assert_eq!(bug.to_string().parse(), Ok(bug));
             let is_plain = |letter: char| letter.is_ascii_lowercase() || letter == '-';
@@ -198,14 +198,14 @@ mod tests {
     }
 
     #[test]
-    fn each_is_among_all_once_in_its_place() {
+    fn all_lists_each_bug_once_in_declaration_order() {
         for (place, bug) in Bug::ALL.into_iter().enumerate() {
             assert_eq!(bug as usize, place, "{bug}");
         }
     }
 
     #[test]
-    fn a_name_that_is_none_is_told_all_names() {
+    fn the_error_for_an_unknown_bug_lists_all_names() {
         let told = NoSuchBug.to_string();
         assert!(Bug::ALL.into_iter().all(|bug| told.contains(bug.name())), "{told}");
     }

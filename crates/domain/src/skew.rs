@@ -212,7 +212,7 @@ mod tests {
     proptest! {
         /// Whatever the two ways take, the true offset lies within the error.
         #[test]
-        fn the_error_bounds_what_a_reading_can_be_wrong_by(
+        fn the_true_offset_lies_within_the_error_bound(
             offset in -2_000_000_000_i64..2_000_000_000,
             there in 0..500_000_000_u64,
             back in 0..500_000_000_u64,
@@ -236,9 +236,9 @@ mod tests {
             prop_assert_eq!(measured.to_steady(after_a_jump, trip.returned), None);
         }
 
-        /// One node with a wrong clock fences itself and nobody else, as long as most are right.
+        /// While most clocks are right, only the node with the wrong clock is fenced.
         #[test]
-        fn the_wrong_clock_is_found_where_most_are_right(
+        fn only_the_skewed_clock_is_fenced_when_the_majority_agrees(
             right in prop::collection::vec(-100_i64..100, 2..6),
             wrong in prop_oneof![Just(-5_000_i64), Just(5_000)],
         ) {
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn one_peer_alone_is_no_judge() {
+    fn a_single_peer_cannot_fence_a_clock() {
         assert!(!is_fenced(vec![5_000_000_000], Duration::from_millis(500)));
         assert!(is_fenced(vec![5_000_000_000, 5_000_000_000], Duration::from_millis(500)));
     }
@@ -276,13 +276,13 @@ mod tests {
     }
 
     #[test]
-    fn a_suspend_adds_to_an_age_and_a_clock_that_is_set_back_takes_nothing_away() {
+    fn elapsed_time_includes_a_suspend_and_ignores_a_backward_step() {
         assert_eq!(moment(3_000, 25_000).since(moment(1_000, 0)), Duration::from_secs(27));
         assert_eq!(moment(3_000, -25_000).since(moment(1_000, 0)), Duration::from_secs(2));
     }
 
     #[test]
-    fn a_clock_that_was_set_meanwhile_tells_nothing() {
+    fn a_round_trip_that_ends_before_it_began_gives_no_offset() {
         let theirs = UnixNanos::new(1_000);
         let trip =
             RoundTrip { sent: SteadyNanos(1_000), received: theirs, answered: theirs, returned: SteadyNanos(999) };
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_of_the_latest_trips_is_believed() {
+    fn the_filter_picks_the_recent_sample_with_the_smallest_error() {
         let reading = |nanos, error| Offset { skew: Skew(nanos), error: Duration::from_nanos(error) };
         let mut filter = ClockFilter::default();
         assert_eq!(filter.best(), None);
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_set_is_believed_at_once() {
+    fn the_filter_follows_a_clock_step_at_once() {
         let reading = |nanos, millis| Offset { skew: Skew(nanos), error: Duration::from_millis(millis) };
         let mut filter = ClockFilter::default();
         filter.add(reading(30_000_000_000, 1));

@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_told_with_their_labels() {
+    fn metrics_are_rendered_with_their_labels() {
         let (app, _writer) = App::in_memory();
         let tenant = TenantId::parse("a").unwrap();
         let routes = [(Method::GET, "/x/{id}".to_owned()), (Method::POST, "/x/{id}".to_owned())];
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn two_nodes_count_apart() {
+    fn two_nodes_have_separate_metrics() {
         let (app, _writer) = App::in_memory();
         let [one, other] = [1, 2].map(|number| Metrics::new(NodeId::new(number), []));
         let _connection = one.connection();

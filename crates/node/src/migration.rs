@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn where_there_is_no_store_none_is_made() {
+    fn migrating_a_missing_store_fails_and_creates_nothing() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("none");
         assert!(matches!(migrate(&path, None, Run::Real), Err(MigrateError::NoStore { .. })));

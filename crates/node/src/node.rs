@@ -297,7 +297,7 @@ mod tests {
     const POST: &str = r#"{"artifact_id": "a", "transition_id": "t", "status": "new", "produced_refs": []}"#;
 
     #[tokio::test]
-    async fn what_a_node_accepted_the_next_one_over_its_disk_has() {
+    async fn an_accepted_write_and_the_node_id_survive_a_restart() {
         let engine = Memory::new();
         let (node, connect) = start(engine.clone(), 1).await;
         let name = node.node_id();
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn github_tells_where_a_pull_request_stands_if_it_signs() {
+    async fn a_github_webhook_updates_a_pull_request_only_with_a_valid_signature() {
         let (node, connect) = start(Memory::new(), 1).await;
         let put = r#"{"goal": "Log in.", "pr_url": "https://github.com/acme/web/pull/7"}"#;
         let answer = ask(&connect, "PUT /directives/login", put).await;
@@ -379,7 +379,7 @@ mod tests {
 
     /// Deliveries as GitHub makes them: in any order, early, and under a new name.
     #[tokio::test]
-    async fn github_is_understood_in_any_order_and_under_any_name() {
+    async fn github_webhooks_work_out_of_order_and_across_repository_renames() {
         let (node, connect) = start(Memory::new(), 1).await;
         let deliver = async |id: u64, repository: &str, number: u64, action: &str, second: u64, is_merged: bool| {
             let url = format!("https://github.com/acme/{repository}/pull/{number}");
@@ -430,7 +430,7 @@ mod tests {
 
     /// Most requests for a directive are answered without the router; one that tells its consistency is not.
     #[tokio::test]
-    async fn a_directive_is_read_the_same_on_either_way() {
+    async fn the_fast_path_and_the_router_return_the_same_directive_response() {
         let (node, connect) = start(Memory::new(), 1).await;
         for (id, goal) in [("login", "Log in."), ("a%2Fb", "Leave."), ("gone", "Go.")] {
             let answer = ask(&connect, &format!("PUT /directives/{id}"), &format!(r#"{{"goal": "{goal}"}}"#)).await;
@@ -457,7 +457,7 @@ mod tests {
         node.stop().await.unwrap();
     }
 
-    /// What is read often is kept, but not for longer than it holds.
+    /// Frequently read directives are cached, and a write invalidates the cached copy.
     #[tokio::test]
     async fn a_directive_that_was_just_read_is_read_as_it_was_written_last() {
         let (node, connect) = start(Memory::new(), 1).await;
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nodes_of_one_process_are_apart() {
+    async fn nodes_in_one_process_share_no_state() {
         let (one, to_one) = start(Memory::new(), 1).await;
         let (other, to_other) = start(Memory::new(), 2).await;
         assert_ne!(one.node_id(), other.node_id());

@@ -258,7 +258,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_system_knows_that_2020_is_over() {
+    fn the_system_time_is_after_2020() {
         assert!(system_time() > UnixNanos::new(1_600_000_000_000_000_000));
     }
 }

@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reserved_is_left_alone() {
+    fn writes_fail_when_free_space_is_below_the_reserve() {
         let folder = tempfile::tempdir().unwrap();
         let left = Arc::new(AtomicU64::new(100));
         let free = Arc::clone(&left);
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn what_did_not_come_in_whole_is_gone() {
+    fn incomplete_blobs_are_removed_on_drop_and_on_reopening() {
         let folder = tempfile::tempdir().unwrap();
         let blobs = Blobs::open(folder.path()).unwrap();
         let left = || fs::read_dir(folder.path().join(INCOMING)).unwrap().count();

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_come_back_and_a_cut_within_one_is_found() {
+    fn records_round_trip_and_truncation_inside_one_is_detected() {
         let bytes = encode_records([&b"ab"[..], b"", b"c"]);
         assert_eq!(bytes, b"\0\0\0\x02ab\0\0\0\0\0\0\0\x01c");
         assert_eq!(decode_records(&bytes), Ok(vec![&b"ab"[..], b"", b"c"]));

@@ -205,7 +205,7 @@ mod tests {
 
     /// The examples of RFC 8785, sections 3.2.2 and 3.2.3.
     #[test]
-    fn json_is_as_jcs_has_it() {
+    fn json_output_follows_rfc_8785() {
         let value = text("\u{20ac}$\u{f}\nA'B\"\\\\\"/\u{7f}");
         assert_eq!(value.to_json(), "\"\u{20ac}$\\u000f\\nA'B\\\"\\\\\\\\\\\"/\u{7f}\"");
         let names = ["\u{20ac}", "\r", "\u{fb33}", "1", "\u{1f600}", "\u{80}", "\u{f6}"];
@@ -231,7 +231,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(value in values()) {
+        fn any_value_round_trips_through_cbor(value in values()) {
             prop_assert_eq!(Value::from_cbor(&value.to_cbor()), Ok(value.clone()));
             let read: serde_json::Value = serde_json::from_str(&value.to_json()).unwrap();
             prop_assert_eq!(serde_json::to_string(&read).unwrap().len(), value.to_json().len());
@@ -243,7 +243,7 @@ mod tests {
 
         /// Random bytes hardly ever decode, so this tries every value of one byte of an encoding, and every byte inserted there.
         #[test]
-        fn what_is_read_has_one_form(value in values(), at in any::<prop::sample::Index>()) {
+        fn only_the_canonical_encoding_decodes(value in values(), at in any::<prop::sample::Index>()) {
             let bytes = value.to_cbor();
             let at = at.index(bytes.len());
             for (byte, rest) in (0..=u8::MAX).flat_map(|byte| [(byte, at), (byte, at + 1)]) {

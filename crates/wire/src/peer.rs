@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_cut_wherever_the_bytes_are() {
+    fn frames_are_reassembled_from_pieces_of_any_size() {
         let stream = [encode(1, &7_u64), encode(1, &"text"), encode(1, &())].concat();
         for piece in 1..stream.len() {
             let mut frames = Frames::default();

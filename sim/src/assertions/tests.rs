@@ -52,7 +52,7 @@ fn nothing_acknowledged_is_lost() {
 }
 
 #[test]
-fn percentiles_are_of_nearest_rank_and_lie_below() {
+fn percentiles_use_nearest_rank_and_a_strict_bound() {
     holds("cursor_lag p99 below 991ms in eu", "cursor_lag p99 below 991ms in eu: is 990ms, of 1000 measured");
     fails("cursor_lag p99 below 990ms in eu", "cursor_lag p99 below 990ms in eu: is 990ms, of 1000 measured");
     holds("cursor_lag p99.9 below 1s in eu", "cursor_lag p99.9 below 1s in eu: is 999ms, of 1000 measured");
@@ -63,14 +63,14 @@ fn percentiles_are_of_nearest_rank_and_lie_below() {
 }
 
 #[test]
-fn a_part_is_acknowledged() {
+fn acknowledged_at_least_compares_the_share_of_acknowledged_posts() {
     holds("acknowledged at least \"99%\" in eu", "acknowledged at least 99% in eu: 99 of 100 are, 99%");
     fails("acknowledged at least 0.9", "acknowledged at least 90%: 179 of 200 are, 89.5%");
     fails("acknowledged at least 0 in ap", "acknowledged at least 0% in ap: nothing was posted");
 }
 
 #[test]
-fn what_is_no_assertion_is_told_with_its_place() {
+fn a_malformed_assertion_is_reported_with_its_position() {
     let cases = [
         ("", 0..0, "must begin with converges"),
         ("converge within 5s", 0..8, "must begin with converges"),
@@ -94,7 +94,7 @@ fn what_is_no_assertion_is_told_with_its_place() {
 }
 
 #[test]
-fn what_cannot_be_judged_is_refused() {
+fn an_unknown_region_or_a_deadline_beyond_calm_is_refused() {
     let check = |line: &str| check(line, &parse(line).unwrap(), &["eu", "us"], Duration::from_secs(60));
     assert_eq!(check("cursor_lag p99 below 2s in \"mars\"").unwrap_err().at, 28..32);
     assert!(check("converges within 61s").unwrap_err().rule.contains("at most `calm`, which is 1m"));

@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_power_cut_takes_what_was_not_synced() {
+    fn a_power_cut_loses_unsynced_data_and_file_names() {
         let disk = Files::new().unwrap();
         let here = |name: &str| disk.folder.path().join(name);
         let write = |name: &str| {

@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_synced_stays_and_what_was_not_may_go() {
+    fn a_crash_keeps_synced_pages_and_can_lose_unsynced_ones() {
         let pages = Pages::default();
         let powered = pages.powered();
         powered.set_len(2_048).unwrap();
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failed_sync_lost_is_shown_until_the_pages_are_closed() {
+    fn pages_lost_by_a_failed_sync_stay_readable_until_close() {
         let pages = Pages::default();
         let powered = pages.powered();
         powered.set_len(512).unwrap();

@@ -137,8 +137,8 @@ pub fn draw(seed: u64, swarm: &Swarm, scenario: &Scenario) -> Vec<Event> {
     chance.events
 }
 
-/// Has no disk lost while no other node is up that is a member: those who start meanwhile would begin another cluster, beside that of a node
-/// that comes back later. Who has left is none any more.
+/// Prevents the loss of a disk while no other member is up: nodes that start meanwhile would form a second cluster, beside
+/// that of a node that returns later. A node that has left is not a member.
 fn spare_the_last(events: &mut [Event], hosts: u8) {
     let (mut up, mut left): (BTreeSet<u8>, BTreeSet<u8>) = ((1..=hosts).collect(), BTreeSet::new());
     for event in events {

@@ -1,4 +1,4 @@
-//! Nothing that a node keeps for others grows without bound (`docs/reference/api.md`, *Limits, rate and quotas*).
+//! Nothing that a node keeps for others grows without bound (`docs/reference/limits.md`).
 
 use super::Run;
 use crate::workload::BOUNDED;

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_token_is_found() {
+    fn diverged_tokens_are_detected() {
         let mut run = sound();
         run.copies[1].artifacts.get_mut("a").unwrap().token = "1/1/y".into();
         assert_eq!(broken(&run), ["n1 and n2 show a differently"]);

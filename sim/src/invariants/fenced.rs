@@ -9,7 +9,7 @@ use crate::history::Outcome;
 /// A node sees within this that its clock is off: some heartbeats of its peers (`pulse_ms`).
 const NOTICED: Duration = Duration::from_secs(15);
 
-/// Clocks go on in steps: a stamp may be so much further ahead.
+/// Clocks advance in ticks, so a stamp may be this much further ahead.
 const GRAIN: Duration = Duration::from_millis(5);
 
 /// Nodes with right clocks that showed what is from too far ahead.

@@ -42,7 +42,7 @@ fn stamped_backwards(run: &Run) -> Vec<String> {
     let mut broken = Vec::new();
     for ((node, _), mut stamped) in by_store {
         stamped.sort_by_key(|(_, stamp)| *stamp);
-        // The latest that was asked for, of those with earlier stamps: whoever was told before that has to have one as early.
+        // The last-sent request among those with earlier stamps. A request acknowledged before it was sent cannot have a later stamp.
         let mut latest: Option<&(&Try, &str)> = None;
         for later in &stamped {
             if let Some((before, stamp)) = latest.filter(|(before, _)| before.asked > later.0.told) {
@@ -59,7 +59,7 @@ fn stamped_backwards(run: &Run) -> Vec<String> {
     broken
 }
 
-/// Transitions that are shown with a later stamp than somebody was told of.
+/// Transitions that are shown with a later stamp than the one acknowledged to a client.
 fn stamped_anew(run: &Run) -> Vec<String> {
     let mut broken = Vec::new();
     for (id, posted) in

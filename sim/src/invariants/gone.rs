@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_back_is_found() {
+    fn a_retired_artifact_that_reappears_is_detected() {
         let mut run = sound();
         let retired = Retired { store: (1, 0), told: Duration::from_secs(3), is_certain: true };
         run.seen.retired.insert("a".into(), retired);

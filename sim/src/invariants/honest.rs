@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn a_false_word_is_found() {
+    fn a_false_claim_by_a_node_is_detected() {
         let mut run = sound();
         run.seen.false_words.push("n1 said that it has t-1".into());
         assert_eq!(broken(&run).len(), 1);

@@ -28,7 +28,7 @@ mod tests {
     use crate::history::Outcome;
 
     #[test]
-    fn what_is_lost_or_changed_is_found_and_what_nobody_was_told_is_not_missed() {
+    fn a_lost_or_changed_write_is_detected_only_if_it_was_acknowledged() {
         let mut run = sound();
         run.copies[1].artifacts.clear();
         let missing = ["t-1 was acknowledged, and n2 does not show it"];
@@ -38,7 +38,7 @@ mod tests {
         run.losses.clear();
         assert_eq!(broken(&run), missing);
         run.seen.posted.get_mut("t-1").unwrap().tries[0].outcome = Outcome::Unknown;
-        assert_eq!(broken(&run), [""; 0], "nobody was told");
+        assert_eq!(broken(&run), [""; 0], "it was never acknowledged");
         let mut run = sound();
         run.copies[0].artifacts.get_mut("a").unwrap().transitions[0].status = "old".into();
         assert_eq!(broken(&run).len(), 1);

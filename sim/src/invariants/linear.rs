@@ -58,7 +58,7 @@ fn different(copies: &[LedgerCopy]) -> Vec<String> {
 struct History<'a> {
     /// By text. More than one is none too few.
     events: BTreeMap<&'a str, &'a Written>,
-    /// Of each version of a directive: when somebody asked for it, and when the first one was told of it, or of a later event.
+    /// For each version of a directive: when it was requested, and when a client first learned of it or of a later event.
     versions: BTreeMap<(&'a str, u64), (Duration, Duration)>,
 }
 
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_right_is_not_broken() {
+    fn a_linearizable_history_passes() {
         let mut run = sound();
         run.seen.ledger.reads = vec![read(0, 1, 1), read(1, 4, 4), read(2, 6, 6), read(1, 5, 6)];
         let refused = Told::Refused { text: String::new() };
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_found() {
+    fn each_linearizability_violation_is_detected() {
         let found = |change: fn(&mut Run), what: &str| {
             let mut run = sound();
             change(&mut run);

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_stands_twice_or_was_never_posted_is_found() {
+    fn a_duplicated_or_never_posted_transition_is_detected() {
         let mut run = sound();
         let artifact = run.copies[0].artifacts.get_mut("a").unwrap();
         let again = artifact.transitions[0].clone();

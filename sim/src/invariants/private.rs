@@ -19,7 +19,7 @@ mod tests {
     use crate::history::Glimpse;
 
     #[test]
-    fn what_a_stranger_sees_is_found() {
+    fn a_leak_to_another_tenant_is_detected() {
         let mut run = sound();
         let glimpse = Glimpse { node: 2, path: "/projections".into(), status: 200, text: "[…]".into() };
         run.seen.glimpses.push(glimpse);

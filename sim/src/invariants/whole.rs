@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::Digest;
 use super::Run;
 use crate::history::packages::{Closed, Pulled, Stuck};
 
-/// Disks on which bytes are before anybody is told that they are kept.
+/// The number of disks that hold the bytes before a write is acknowledged.
 const COPIES: usize = 2;
 
 /// Packages that are not what was sent, and those that can no longer be pulled.

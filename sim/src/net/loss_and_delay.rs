@@ -126,7 +126,7 @@ mod tests {
     const OTHER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
 
     #[test]
-    fn a_link_carries_so_much_and_no_more() {
+    fn a_link_delays_segments_to_fit_its_bandwidth() {
         let (weather, now) = (Weather::fair(1), Duration::ZERO);
         assert_eq!(weather.delay(ONE, OTHER, 1_000, now), Duration::ZERO);
         weather.set(ONE, OTHER, Link { bandwidth: Some(10_000), ..Link::of_millis(1) });
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_lost_comes_later() {
+    fn a_lost_segment_arrives_after_the_retransmission_delay() {
         let (weather, now) = (Weather::fair(1), Duration::ZERO);
         weather.set(ONE, OTHER, Link { loss: 0.5, ..Link::of_millis(1) });
         let late = (0..1_000).filter(|_| weather.delay(ONE, OTHER, 1, now) >= RESEND).count();

@@ -32,7 +32,7 @@ fn hex(text: &str) -> String {
 }
 
 #[test]
-fn what_became_of_messages_is_told() {
+fn the_fate_of_each_message_is_recorded() {
     let ((), recording) = recorded(|| {
         hosts();
         segment("Send", 1, "TCP SYN");
@@ -66,7 +66,7 @@ fn what_became_of_messages_is_told() {
 }
 
 #[test]
-fn what_one_connection_sends_in_one_tick_is_one_message() {
+fn segments_sent_and_delivered_together_are_one_message() {
     let ((), recording) = recorded(|| {
         hosts();
         for text in ["a", "b", "c"] {
@@ -82,7 +82,7 @@ fn what_one_connection_sends_in_one_tick_is_one_message() {
 }
 
 #[test]
-fn clients_nodes_and_faults_are_heard_and_ids_are_found_in_messages() {
+fn client_node_and_fault_events_are_recorded_and_linked_by_id() {
     let ((), recording) = recorded(|| {
         hosts();
         tracing::info_span!("node", name = "emitter1").in_scope(|| {

@@ -1,7 +1,7 @@
 //! A deployment, as the configuration files of its nodes have it, made into a scenario file that people then edit.
 //!
-//! Regions, who is where, and the settings come from the files, by the product's own reading of them. What no file says,
-//! how far regions are from each other, what clients do and what goes wrong, is filled in, and marked.
+//! The regions, their nodes and the settings come from the files, read by the product's own parser. The rest is in no file:
+//! latency between regions, workload and faults. The model fills these in, and marks them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_model_does_not_show_is_told() {
+    fn differences_between_deployment_and_model_produce_warnings() {
         let one = node("1", "region = \"a\"\ncache_mib = 8\nseed = [\"10.0.0.2:7172\"]");
         let two = node("2", "region = \"b\"\ncache_mib = 9\nengine = \"redb\"");
         let three =
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_cluster_is_refused() {
+    fn configs_that_do_not_form_one_cluster_are_refused() {
         let alone = NodeFile { path: PathBuf::from("x.toml"), text: String::new() };
         let told = |files: &[NodeFile]| model(files).unwrap_err().to_string();
         assert!(told(&[node("1", "")]).contains("2 to 100 nodes"));

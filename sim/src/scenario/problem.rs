@@ -140,21 +140,21 @@ mod tests {
     }
 
     #[test]
-    fn a_place_at_the_end_or_of_several_lines_is_shown_by_its_beginning() {
+    fn a_multi_line_or_out_of_range_span_is_shown_at_its_start() {
         assert_eq!(told("x = [\n1]", 4..8), "f.toml:1:5: a.b: must be 1\n  |\n1 | x = [\n  |     ^");
         assert!(told("x", 9..12).starts_with("f.toml:1:2: "));
         assert!(told("", 0..0).starts_with("f.toml:1:1: "));
     }
 
     #[test]
-    fn of_a_long_line_the_part_that_matters_is_shown() {
+    fn a_long_line_is_cropped_around_the_span() {
         let text = format!("{}17{}", "x".repeat(500), "y".repeat(500));
         let told = told(&text, 500..502);
         assert!(told.contains("x17y") && told.lines().all(|line| line.len() < 130), "{told}");
     }
 
     #[test]
-    fn of_many_problems_only_the_number_is_told() {
+    fn problems_beyond_the_limit_are_only_counted() {
         let text = "a".repeat(30);
         let finder = Finder::new(&text);
         (0..25).for_each(|at| finder.wrong(at..at + 1, "", "no"));

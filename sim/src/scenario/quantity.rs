@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_reads_as_it_was() {
+    fn durations_round_trip_through_their_text() {
         for text in ["250ms", "1s", "1.5s", "2m", "90s", "61.001s", "2.655s", "0ms"] {
             assert_eq!(shown(duration(text).unwrap()), text);
         }
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_percent_or_fractions() {
+    fn shares_are_percentages_or_fractions() {
         assert_eq!(part("50%"), Some(0.5));
         assert_eq!(part("0.99"), Some(0.99));
         assert_eq!([part("101%"), part("1.1"), part("-1%"), part("%")], [None; 4]);

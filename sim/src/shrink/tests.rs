@@ -75,7 +75,7 @@ fn is_part_of(part: &[Event], all: &[Event]) -> bool {
 
 proptest! {
     #[test]
-    fn just_the_cause_is_left(cause in causes()) {
+    fn shrinking_leaves_only_the_cause(cause in causes()) {
         let shrunk = shrink(&plan_of(16), &keep(2_000), |plan| Ok(cause.verdict(plan)), |_| {}).unwrap();
         prop_assert!(shrunk.is_minimal);
         prop_assert_eq!(crashed(&shrunk.plan), cause.hosts);
@@ -86,7 +86,7 @@ proptest! {
     /// Of plans that break the promise by no rule at all: what comes out breaks it, is a part of what went in, and nothing
     /// more of it can go.
     #[test]
-    fn what_is_minimal_is_so(salt: u64) {
+    fn a_minimal_plan_still_fails_and_cannot_be_reduced_further(salt: u64) {
         let whole = plan_of(10);
         let verdict = |plan: &Plan| {
             let ids = posted(plan);
@@ -114,7 +114,7 @@ proptest! {
     }
 
     #[test]
-    fn a_budget_is_kept_and_what_comes_out_still_breaks_the_promise(cause in causes(), runs_max in 1..60_u32) {
+    fn shrinking_respects_its_run_budget_and_keeps_the_cause(cause in causes(), runs_max in 1..60_u32) {
         let mut runs = 0;
         let counted = |plan: &Plan| {
             runs += 1;
@@ -128,7 +128,7 @@ proptest! {
 }
 
 #[test]
-fn it_goes_one_way() {
+fn shrinking_is_deterministic() {
     let cause = Cause { hosts: [3, 9].into(), posts: [post(4)].into(), seconds: 7 };
     let told = || {
         let mut told = Vec::new();
@@ -159,7 +159,7 @@ fn a_plan_that_breaks_nothing_is_refused() {
 
 /// Of a run whose third post was slow: without it nothing is slow, and without any nothing was measured.
 #[test]
-fn an_assertion_fails_by_what_was_measured() {
+fn shrinking_keeps_the_post_that_makes_an_assertion_fail() {
     let mut plan = plan_of(4);
     let line = "post_latency p100 below 1s";
     Arc::make_mut(&mut plan.scenario).assertions = vec![assertions::parse(line).unwrap()];
@@ -178,7 +178,7 @@ fn an_assertion_fails_by_what_was_measured() {
 
 /// The judge posts whatever is left out.
 #[test]
-fn what_is_posted_all_the_same_is_not_counted() {
+fn posts_that_cannot_be_omitted_are_not_counted() {
     let cause = Cause { hosts: [3].into(), posts: [post(4)].into(), seconds: 7 };
     let run = |plan: &Plan| {
         let mut verdict = cause.verdict(plan);

@@ -16,7 +16,7 @@ pub(super) struct Span {
     pub(super) until: Duration,
     /// What the page draws it as.
     pub(super) kind: &'static str,
-    /// Whom it concerns, none where that is not known.
+    /// The affected hosts; empty if they are unknown.
     pub(super) hosts: Vec<HostNumber>,
     /// What it says.
     pub(super) text: String,

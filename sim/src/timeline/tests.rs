@@ -61,7 +61,7 @@ fn scripts(page: &str) -> Vec<&str> {
 }
 
 #[test]
-fn nothing_in_a_run_gets_out_of_its_element() {
+fn run_data_cannot_escape_its_script_element() {
     let (verdict, recording) = nasty();
     let mut plan = plan();
     Arc::make_mut(&mut plan.scenario).name = NASTY.into();
@@ -77,7 +77,7 @@ fn nothing_in_a_run_gets_out_of_its_element() {
 }
 
 #[test]
-fn a_page_needs_nothing_else_and_lets_nothing_else_act() {
+fn a_page_is_self_contained_and_has_a_content_security_policy() {
     let (verdict, recording) = nasty();
     let page = page(&caption(), &plan(), &verdict, &recording);
     for outside in ["http://", "https://", "src=", "href=", "@import", "url("] {
@@ -111,7 +111,7 @@ fn spans(said: &[(u64, &str)]) -> Vec<(u64, u64, &'static str, Vec<u8>)> {
 }
 
 #[test]
-fn faults_last_until_they_are_mended() {
+fn a_fault_span_lasts_until_the_fault_is_healed() {
     assert_eq!(spans(&[(1, "cut n1 n2"), (3, "mend n2 n1")]), [(1, 3, "cut", vec![1, 2])]);
     assert_eq!(
         spans(&[(1, "crash n3, 2 unsynced writes kept"), (2, "clock of n1 gains 9 ppm"), (4, "restart n3")]),
@@ -122,7 +122,7 @@ fn faults_last_until_they_are_mended() {
 }
 
 #[test]
-fn what_is_said_again_begins_again_and_what_is_not_known_is_a_point() {
+fn a_repeated_fault_starts_a_new_span_and_an_unknown_one_is_a_point() {
     assert_eq!(
         spans(&[(1, "cut n1 n2"), (2, "cut n1 n2"), (3, "the moon fell")]),
         [(1, 2, "cut", vec![1, 2]), (2, 10, "cut", vec![1, 2]), (3, 3, "point", vec![])]

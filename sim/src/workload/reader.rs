@@ -18,7 +18,7 @@ const WAIT_S: u64 = 10;
 /// One in this many reads looks at the history, and compares it with what is known.
 const HISTORIES: u32 = 4;
 
-/// Gauges of the metrics page, and what they never exceed (`docs/reference/api.md`, *Limits, rate and quotas*).
+/// Gauges of the metrics page, and what they never exceed (`docs/reference/limits.md`).
 pub(crate) const BOUNDED: [(&str, u64); 4] = [
     ("plimsoll_write_queue_requests", 4_096),
     ("plimsoll_waiters", 10_000),

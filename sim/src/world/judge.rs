@@ -32,7 +32,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// How often each node is asked for a write that it should take.
 const WRITES_MAX: u32 = 5;
 
-/// How long a node may take to have a place in the ledger, and somebody to lead it.
+/// How long a node may take to join the ledger, and the ledger to elect a leader.
 const LEDGER_WITHIN: Duration = Duration::from_secs(30);
 
 /// What the judge found.

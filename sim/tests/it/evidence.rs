@@ -50,7 +50,7 @@ fn file(folder: &Path, name: &str) -> String {
 }
 
 #[test]
-fn a_failing_run_is_shrunk_shown_and_told() {
+fn a_failing_run_produces_a_shrunk_scenario_a_timeline_and_a_junit_report() {
     let folder = folder(HASTY);
     let arguments = ["--shrink", "--timeline", "run.html", "--junit", "junit.xml", "--trace", "lines"];
     let output = simulate_in(&folder, &[&["run", "mine.toml", "--seed", "3", "--seeds", "2"], &arguments[..]].concat());
@@ -88,7 +88,7 @@ fn the_smallest_run_fails_again() {
 }
 
 #[test]
-fn seeking_ends_with_its_runs() {
+fn shrinking_stops_at_the_shrink_runs_limit() {
     let folder = folder(HASTY);
     let output = simulate_in(&folder, &["run", "mine.toml", "--seed", "3", "--shrink", "--shrink-runs", "1"]);
     assert!(text(&output).contains("; 1 runs, more than --shrink-runs would be needed"), "{}", text(&output));
@@ -97,7 +97,7 @@ fn seeking_ends_with_its_runs() {
 }
 
 #[test]
-fn of_sound_runs_the_last_is_shown_and_none_shrunk() {
+fn passing_runs_give_a_timeline_of_the_last_seed_and_are_not_shrunk() {
     let folder = folder(&HASTY.replace("below \"1ms\"", SLOW_ENOUGH));
     let arguments = ["run", "mine.toml", "--seed", "1", "--seeds", "2", "--shrink", "--timeline", "run.html"];
     let output = simulate_in(&folder, &arguments);
@@ -107,7 +107,7 @@ fn of_sound_runs_the_last_is_shown_and_none_shrunk() {
 }
 
 #[test]
-fn what_cannot_be_written_is_told_and_the_rest_is_done() {
+fn an_unwritable_output_is_reported_and_the_others_are_still_written() {
     let folder = folder(&HASTY.replace("below \"1ms\"", SLOW_ENOUGH));
     let arguments = ["run", "mine.toml", "--timeline", "no/such/run.html", "--junit", "junit.xml"];
     let output = simulate_in(&folder, &arguments);

@@ -48,7 +48,7 @@ const FOUND: [(&str, &[&str], &str); 35] = [
 ];
 
 #[test]
-fn a_bug_that_is_put_back_is_found() {
+fn each_planted_bug_is_detected() {
     assert_eq!(FOUND.map(|(name, ..)| name.to_owned()), Bug::ALL.map(|bug| bug.to_string()));
     for (name, arguments, promise) in FOUND {
         let seconds: &[&str] = if arguments[0] == "--seed" { &["--seconds", "10"] } else { &[] };
@@ -61,7 +61,7 @@ fn a_bug_that_is_put_back_is_found() {
     }
 }
 
-/// What is kept in `sim/regressions` still runs into what it was kept for.
+/// Each scenario in `sim/regressions` still triggers the bug that it was kept for.
 #[test]
 fn a_regression_breaks_with_its_bug() {
     for (file, seed) in [("left-behind-a-cut", "7"), ("left-while-stalled", "81")] {

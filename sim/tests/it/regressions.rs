@@ -18,7 +18,7 @@ const SEEDS: &[&[&str]] = &[
     &["changing-leaders", "--seed", "20422"],
     // Two nodes that started afresh lost their votes, though they had their seats still.
     &["--seconds", "20", "--seed", "30058"],
-    // A new node that nobody answered formed a ledger, and its cluster had one.
+    // A new node that got no response from any peer formed a ledger, although its cluster had one.
     &["--seconds", "20", "--seed", "800166"],
     // A node that led for a moment waited for ever for a change of the ledger's seats, and had no place there any more.
     &["packages", "--seed", "61"],
@@ -35,7 +35,7 @@ const SEEDS: &[&[&str]] = &[
 ];
 
 #[test]
-fn what_seeds_found_is_mended() {
+fn regression_seeds_pass() {
     for &run in SEEDS {
         let output = simulate(&[&["run"], run].concat());
         assert!(output.status.success(), "{}", text(&output));
@@ -43,7 +43,7 @@ fn what_seeds_found_is_mended() {
 }
 
 #[test]
-fn what_was_found_is_mended() {
+fn regression_scenarios_pass() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("regressions");
     let files: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert!(files.len() >= 3, "{files:?}");

@@ -66,7 +66,7 @@ fn every_ready_scenario_is_listed_shown_and_sound() {
 }
 
 #[test]
-fn a_wrong_file_is_told_and_not_run() {
+fn an_invalid_scenario_is_reported_and_not_run() {
     let folder = TempDir::new().unwrap();
     let (_, name) = written(&folder, &format!("name = \"x\"\nlastin = \"5s\"\n{REGIONS}"));
     for command in ["run", "check"] {
@@ -86,7 +86,7 @@ fn a_wrong_file_is_told_and_not_run() {
 
 /// No answer is there in less than a millisecond.
 #[test]
-fn an_assertion_that_does_not_hold_is_told_with_what_was_measured() {
+fn a_failed_assertion_is_reported_for_each_seed() {
     let folder = TempDir::new().unwrap();
     let head = "name = \"hasty\"\nlasting = \"2s\"\nassert = [\"post_latency p100 below 1ms\"]\n";
     let (_, name) = written(&folder, &format!("{head}{REGIONS}"));
@@ -108,7 +108,7 @@ fn an_assertion_that_does_not_hold_is_told_with_what_was_measured() {
 }
 
 #[test]
-fn a_drawn_seed_is_told() {
+fn a_random_seed_is_printed() {
     let output = simulate(&["run", "--seed", "random", "--seconds", "1"]);
     let told = text(&output);
     let seed = told.lines().next().and_then(|line| line.strip_prefix("the first seed is ")).unwrap();
@@ -116,7 +116,7 @@ fn a_drawn_seed_is_told() {
 }
 
 #[test]
-fn a_run_ends_with_whoever_asked_for_it() {
+fn a_child_run_ends_when_its_parent_closes_stdin() {
     let mut child = simulator(&["child"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut input = child.stdin.take().unwrap();
     let source = "{\"Standard\":{\"nodes\":9,\"seconds\":3600}}";
@@ -137,7 +137,7 @@ fn a_deployment_is_modelled() {
 }
 
 #[test]
-fn what_a_seed_draws_is_a_scenario() {
+fn the_plan_of_a_seed_is_a_valid_scenario() {
     let output = simulate(&["plan", "three-regions", "--seed", "7"]);
     let scenario = read("plan", &text(&output)).unwrap_or_else(|problems| panic!("{problems}"));
     assert!(scenario.swarm.is_none() && !scenario.schedule.is_empty(), "{}", text(&output));

@@ -4,7 +4,7 @@ use super::{simulate, text};
 
 /// Under all kinds of faults.
 #[test]
-fn clusters_keep_their_promises() {
+fn invariants_hold_under_random_faults() {
     let output = simulate(&["run", "--seed", "1", "--seeds", "4", "--seconds", "8"]);
     assert!(output.status.success(), "{}", text(&output));
     assert_eq!(text(&output).matches(": sound;").count(), 4, "{}", text(&output));
@@ -12,13 +12,13 @@ fn clusters_keep_their_promises() {
 
 /// Byte for byte, messages between hosts included.
 #[test]
-fn a_seed_is_one_run() {
+fn the_same_seed_gives_an_identical_run() {
     let output = simulate(&["run", "--seed", "1", "--seeds", "2", "--seconds", "5", "--twice"]);
     assert!(output.status.success(), "{}", text(&output));
 }
 
 #[test]
-fn a_seed_is_one_run_with_validation_queues() {
+fn the_same_seed_gives_an_identical_run_with_validation_queues() {
     let folder = tempfile::TempDir::new().unwrap();
     let [file, trace] = ["queues.toml", "trace"].map(|name| folder.path().join(name).display().to_string());
     let scenario = "name = 'queues'\nlasting = '9s'\nregion = [{ name = 'eu', nodes = 3 }]\nnode.validation = {}\n\
@@ -51,13 +51,13 @@ fn after_a_partition_all_nodes_agree_on_where_each_change_is() {
 }
 
 #[test]
-fn two_seeds_are_two_runs() {
+fn different_seeds_give_different_runs() {
     let runs = ["1", "2"].map(|seed| text(&simulate(&["run", "--seed", seed, "--seconds", "2"])));
     assert_ne!(runs[0].lines().next(), runs[1].lines().next());
 }
 
 #[test]
-fn what_cannot_be_run_is_said() {
+fn an_invalid_node_count_is_refused_with_the_allowed_range() {
     let output = simulate(&["run", "--nodes", "1"]);
     assert!(!output.status.success() && text(&output).contains("2..=100"), "{}", text(&output));
 }

@@ -17,7 +17,7 @@ use serde_json::Value;
 /// A status that a client might post.
 const NASTY: &str = "</script><script>document.title = 'out'</script><img src=x onerror=\"document.title = 'out'\">";
 
-/// Uses the page as somebody would, and leaves what was seen in an attribute of the body.
+/// Uses the page as a user would, and records the observations in an attribute of the body.
 const DRIVER: &str = r#"
 const press = (key) => document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
 const text = (id) => document.getElementById(id).textContent;

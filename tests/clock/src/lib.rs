@@ -1,9 +1,9 @@
 //! The clock of a machine whose clock is off, for one process.
 //!
-//! A test preloads this library (`LD_PRELOAD`) into a binary that knows nothing of it: what the binary asks the C library
-//! for, the time on the wall, is then answered here, so many nanoseconds ahead of the machine's time as a file says at that
-//! moment, or behind where that is negative. Durations are measured by another clock, and are as they were: so it is where
-//! somebody sets a clock.
+//! A test preloads this library (`LD_PRELOAD`) into an unmodified binary. The library answers its calls for the wall-clock
+//! time, offset from the machine's time by the number of nanoseconds that a file holds at that
+//! moment, which may be negative. Durations use the monotonic clock and are unaffected, just as when
+//! an operator sets the clock.
 //!
 //! Whatever is wrong ends the process: a test must not run with a clock that is right after all.
 
@@ -12,13 +12,13 @@ use std::fs;
 
 use libc::{CLOCK_REALTIME, clockid_t, timespec};
 
-/// The variable that names the file. Who writes it replaces it as a whole, so that half a number is never read.
+/// The variable that names the file. Writers replace the file atomically, so that a partial number is never read.
 const FILE: &str = "PLIMSOLL_TEST_CLOCK";
 
 /// The nanoseconds of a second.
 const SECOND: i128 = 1_000_000_000;
 
-/// `clock_gettime` of the C library, for those who look for it after this library was loaded.
+/// `clock_gettime` of the C library, for callers that resolve the symbol after this library was loaded.
 ///
 /// # Safety
 /// As of that function: `time` is null, or a `timespec` may be written there.
@@ -44,7 +44,7 @@ pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) ->
 
 /// How far the clock is to be ahead now. None of what this calls asks for the time on the wall.
 fn nanos_ahead() -> i128 {
-    let file = std::env::var_os(FILE).expect("whoever preloads this library names the file");
+    let file = std::env::var_os(FILE).expect("PLIMSOLL_TEST_CLOCK names the offset file");
     let text = fs::read_to_string(file).expect("the file is there");
     text.trim().parse().expect("it says a number of nanoseconds")
 }

@@ -23,7 +23,7 @@ pub fn json(data: &[u8]) {
     let tenant = TenantId::parse("fuzz").expect("a tenant's name");
     let stamp = Timestamp { time: UnixNanos::new(1), node: NodeId::new(2) };
     let fact = Fact::new(Body::Transition(transition.clone()), stamp);
-    let stored = v1::decode_fact(&v1::encode_fact(&tenant, &fact)).expect("what was written can be read");
+    let stored = v1::decode_fact(&v1::encode_fact(&tenant, &fact)).expect("an encoded fact decodes");
     assert_eq!(stored.fact, fact);
     let told = PostTransition {
         produced_refs: transition
@@ -33,7 +33,7 @@ pub fn json(data: &[u8]) {
             .collect(),
         ..post
     };
-    let again = Submission::parse(told.into()).expect("what was told can be posted");
+    let again = Submission::parse(told.into()).expect("a returned transition can be posted");
     assert_eq!(again.transition, transition);
 }
 

@@ -18,7 +18,7 @@ fn a_node_alone_has_a_status_and_no_cluster() {
 }
 
 #[test]
-fn it_takes_a_token_of_an_operator() {
+fn cluster_commands_need_the_admin_scope() {
     let (node, _data) = node();
     for line in [&["status"][..], &["status", "--watch"], &["members"], &["leave"], &["forget", "00c0ffee00c0ffee"]] {
         let mut command = command(&node.url, line);
@@ -43,7 +43,7 @@ fn a_node_leaves_its_cluster_and_the_others_know() {
     assert_eq!(dev.run(&urls[1], &["leave"]).json()["left"], true);
     let members = || dev.status(&urls[0])["members"].as_array().unwrap().clone();
     let is_gone = |member: &Value| member["node_id"] == leaving && member["state"] == "gone";
-    // The others are told before it answers, but whoever does not hear it then hears it from another one.
+    // The node notifies its peers before it responds; a peer that misses this learns it by gossip.
     dev.until("it is gone", || members().iter().any(is_gone));
     dev.ends_with("INT");
 }

@@ -96,7 +96,7 @@ fn answers(lines: &[Value]) -> Vec<u64> {
 }
 
 #[test]
-fn it_shows_the_main_job_and_what_it_prints_can_be_done() {
+fn the_tour_runs_and_the_curl_commands_it_prints_work() {
     let (mut without_git, empty) = (std::process::Command::new(binary()), tempfile::tempdir().unwrap());
     without_git.env("PATH", empty.path());
     let dev = Dev::start_as(without_git, &[]);
@@ -203,7 +203,7 @@ fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
 }
 
 #[test]
-fn one_node_shows_what_one_can() {
+fn the_tour_runs_on_a_single_node() {
     let dev = Dev::start(&["--output", "json", "--nodes", "1"]);
     let lines = dev.lines();
     assert_eq!((answers(&lines), tokens(&lines), dev.urls().len()), (vec![201, 200, 409, 200], vec![], 1));
@@ -212,7 +212,7 @@ fn one_node_shows_what_one_can() {
 }
 
 #[test]
-fn what_is_kept_is_there_again_and_no_node_of_it_is_left_out() {
+fn a_data_directory_is_reused_and_refuses_a_smaller_node_count() {
     let data = tempfile::tempdir().unwrap();
     Dev::kept(data.path(), "2").ends_with("INT");
     let again = Dev::kept(data.path(), "2");
@@ -226,7 +226,7 @@ fn what_is_kept_is_there_again_and_no_node_of_it_is_left_out() {
 }
 
 #[test]
-fn it_can_be_told_to_stop_in_the_middle() {
+fn sigint_during_the_tour_exits_cleanly() {
     let mut command = std::process::Command::new(binary());
     command.args(["dev", "--listen", "127.0.0.1:0"]);
     let mut dev = Background::start(command);
@@ -236,7 +236,7 @@ fn it_can_be_told_to_stop_in_the_middle() {
 }
 
 #[test]
-fn it_does_not_serve_other_machines_with_a_token_that_everybody_knows() {
+fn dev_refuses_to_listen_on_a_non_loopback_address() {
     for address in ["0.0.0.0:0", "[::]:0"] {
         let refused = run(NOWHERE, &["dev", "--listen", address]);
         assert_eq!(refused.code, 2, "{refused:?}");

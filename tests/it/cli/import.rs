@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use super::node;
 
 #[test]
-fn what_is_exported_and_imported_is_as_it_was() {
+fn export_and_import_preserve_projections() {
     let (before, data) = node();
     let lines = [
         transition("spec/1", "t-1", "in_review", &[pending("k")]),
@@ -146,7 +146,7 @@ fn an_import_that_is_killed_goes_on_where_it_stopped() {
 }
 
 #[test]
-fn an_import_sits_out_that_its_node_is_killed() {
+fn an_import_survives_a_kill_and_restart_of_its_node() {
     let (node, data) = node();
     let files = Files::new(&many());
     let mut import = files.begin(&node);
@@ -160,7 +160,7 @@ fn an_import_sits_out_that_its_node_is_killed() {
 }
 
 #[test]
-fn a_state_holds_for_one_node_and_one_token_wherever_the_node_listens() {
+fn a_resume_file_is_bound_to_the_node_id_and_token_but_not_the_address() {
     let (node, data) = node();
     let files = Files::new(&format!("{}\n", transition("a", "t-1", "s", &[])));
     assert_eq!(files.import(&node).code, 0);

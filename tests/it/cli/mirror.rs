@@ -69,7 +69,7 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     until("it is merged", || status(&database, "a").as_deref() == Some("merged"));
     until("it is gone", || status(&database, "gone").is_none());
     assert!(copied());
-    // What was missed while nobody followed comes later.
+    // Changes made while the mirror was stopped arrive after its restart.
     drop(mirror);
     let accepted = post(&node, &transition("gone", "t-4", "back", &[]));
     retire(&node, "a");
@@ -83,7 +83,7 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
 }
 
 #[test]
-fn nobody_sees_half_of_a_transition() {
+fn readers_never_see_a_partly_applied_transition() {
     let (node, data) = node();
     let file = data.path().join("mirror.db");
     post(&node, &transition("a", "t-0", "0", &[]));
@@ -126,7 +126,7 @@ fn a_file_is_compared_with_the_listing_where_changes_were_missed() {
 
 /// The node that is read may lag behind the one that was read before.
 #[test]
-fn a_file_does_not_go_back_and_keeps_what_others_attach_to_it() {
+fn a_mirror_ignores_a_lagging_node_and_keeps_dependent_user_rows() {
     let ((old, data), (new, _other)) = (node(), node());
     let file = data.path().join("mirror.db");
     let once = |node: &Node| run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"].clone();
@@ -144,7 +144,7 @@ fn a_file_does_not_go_back_and_keeps_what_others_attach_to_it() {
 
 /// The position in the feed is good for all tenants.
 #[test]
-fn a_file_has_what_its_reader_may_see() {
+fn a_mirror_holds_only_the_tenant_of_its_current_token() {
     let (node, data) = node();
     let file = data.path().join("mirror.db");
     let other = |arguments: &[&str]| run(&node.url, &[&["--token", OTHER_TOKEN], arguments].concat());

@@ -203,7 +203,7 @@ fn recorded(state: &str, seconds: u64) -> Command {
 }
 
 #[test]
-fn golden_events_and_rows_of_pull_requests_that_a_forge_tells_of() {
+fn golden_events_and_rows_of_pull_requests_reported_by_a_forge() {
     let mut state = State::default();
     for (name, command) in [("reported-by-forge", recorded("open", 10)), ("seen", recorded("open", 11))] {
         let Ok(Decision::Event(event)) = decide(&state, &command, UnixNanos::new(LATER)) else { panic!("{name}") };
@@ -290,7 +290,7 @@ fn of_package(name: &str) -> Command {
 }
 
 #[test]
-fn golden_questions_about_bytes() {
+fn golden_blob_requests_and_responses() {
     let wanted = WantedBlob { tenant: acme(), digest: Digest::of(b"text") };
     expect_frame(6, "blob-wanted", &wanted, &encode_wanted_blob(&wanted), decode_wanted_blob);
     let offered = OfferedBlob { tenant: acme(), digest: Digest::of(b"text"), size: 4 };
@@ -300,7 +300,7 @@ fn golden_questions_about_bytes() {
 }
 
 #[test]
-fn golden_questions_about_the_ledger() {
+fn golden_ledger_requests() {
     let (to, ledger) = (SEAT, SEAT.ledger);
     let tenants = vec![(acme(), Sequence::new(6))];
     let reached = Reached { place: place(9), seats: seats(), seats_by: Some(place(7)), tenants };
@@ -336,7 +336,7 @@ fn golden_questions_about_the_ledger() {
 }
 
 #[test]
-fn golden_answers_about_the_ledger() {
+fn golden_ledger_responses() {
     let events = story().1.iter().map(|(_, event)| RecordedEvent::from(event)).take(2).collect();
     let present = Version::new(3);
     let refused = |refusal| Answer::Decided(vec![Decided::Refused { refusal, index: 9 }]);

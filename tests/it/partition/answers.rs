@@ -23,7 +23,7 @@ fn batch(cluster: &Cluster, number: u8, lines: &[Value]) -> Vec<u64> {
 
 /// A line that waits for what members know must not come after those behind it.
 #[test]
-fn the_lines_of_a_batch_keep_their_order_whatever_members_know() {
+fn batch_lines_keep_their_order_while_refs_are_looked_up_at_peers() {
     let patient = ["--repair-timeout-ms", "30000"];
     let Some(cluster) = cluster("lines of a batch that rest on other members", &["eu", "us"], &patient) else { return };
     cluster.start_all();
@@ -45,7 +45,7 @@ fn the_lines_of_a_batch_keep_their_order_whatever_members_know() {
 
 /// Disks are counted that have it, also where its own node is not what brings it there.
 #[test]
-fn as_many_disks_as_are_asked_for_are_waited_for_and_no_more_are_claimed() {
+fn an_ack_waits_for_the_requested_replicas_and_never_overstates_them() {
     let patient = ["--ack-timeout-ms", "30000"];
     let Some(cluster) = cluster("acknowledgement by several members", &["eu", "eu", "us"], &patient) else { return };
     cluster.start_all();
@@ -60,7 +60,7 @@ fn as_many_disks_as_are_asked_for_are_waited_for_and_no_more_are_claimed() {
         let counts: Vec<_> = (1..=3).map(|node| cluster.facts(node)).collect();
         assert!(counts.iter().all(|count| *count == u64::from(number)), "{counts:?}");
     }
-    assert_eq!(post(1, "t-4", "4"), 504, "there are not so many");
+    assert_eq!(post(1, "t-4", "4"), 504, "the cluster has only three nodes");
     cluster.network.cut_off(&[3]);
     until("the cut is seen", || !cluster.sees(1, 3) && !cluster.sees(2, 3));
     assert_eq!(post(1, "t-5", "2"), 201);
@@ -69,7 +69,7 @@ fn as_many_disks_as_are_asked_for_are_waited_for_and_no_more_are_claimed() {
 
 /// A read says how old it may be, and which regions are missing from it.
 #[test]
-fn reads_say_how_old_they_may_be_and_what_is_missing() {
+fn reads_report_their_staleness_and_the_missing_regions() {
     let Some(cluster) = cluster("how old reads are", &["eu", "us"], &[]) else { return };
     cluster.start_all();
     let read = || cluster.network.as_client(|| cluster.client(1, BOUND).get("/projections/spec/cursor").unwrap());
@@ -79,7 +79,7 @@ fn reads_say_how_old_they_may_be_and_what_is_missing() {
     cluster.network.cut_off(&[2]);
     until("the region is missing", || read().header("plimsoll-regions-missing") == "us");
     let before = staleness().unwrap();
-    until("what is read grows older", || staleness().unwrap() > before + 1_000);
+    until("staleness grows", || staleness().unwrap() > before + 1_000);
     cluster.network.mend();
     until("nothing is missing", || {
         read().header("plimsoll-regions-missing").is_empty() && staleness().unwrap() < before

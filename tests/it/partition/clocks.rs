@@ -18,7 +18,7 @@ const OFF_MS: i64 = 10_000;
 /// `max_drift_ms`, as it is by default.
 const DRIFT_MAX_MS: i64 = 500;
 
-/// The time so many milliseconds from now, as texts sort.
+/// The time `millis` milliseconds from now, as sortable text.
 fn now_and(millis: i64) -> String {
     let now = i128::from(system_time().get()) + i128::from(millis) * 1_000_000;
     UnixNanos::new(u64::try_from(now).unwrap()).to_text()
@@ -58,7 +58,7 @@ impl Scene {
     }
 
     /// The first two nodes accept posts, and their stamps are of the moment: no other clock drags theirs along, beyond what
-    /// is allowed. Nobody else posts to that artifact.
+    /// is allowed. No other client posts to that artifact.
     #[track_caller]
     fn the_others_are_right(&self) {
         for number in [1, 2] {
@@ -148,8 +148,8 @@ impl Scene {
     }
 }
 
-/// What it stamps ahead before anybody has told it, the others take over when it is time; nobody else's clock is moved by
-/// it, and what it was told before stays below.
+/// Writes that it stamps ahead before it is fenced replicate once their time has come. They advance no other node's clock,
+/// and its earlier stamps stay lower.
 #[test]
 fn a_node_whose_clock_is_set_ahead_keeps_its_writes_to_itself() {
     let Some(scene) = Scene::begin("a clock that is set ahead") else { return };
@@ -165,7 +165,7 @@ fn a_node_whose_clock_is_set_ahead_keeps_its_writes_to_itself() {
         cluster.clock(3).set(0);
         scene.is_right_again();
         load.more([1, 2, 3], 20);
-        // And where nobody sees it, so that it stamps what is ahead.
+        // Again while it is partitioned, so that it issues stamps from the future.
         scene.cut_off();
         cluster.clock(3).set(OFF_MS);
         let before = now_and(OFF_MS);
@@ -190,10 +190,10 @@ fn a_node_whose_clock_is_set_ahead_keeps_its_writes_to_itself() {
     scene.comes_to_rest();
 }
 
-/// What the others stamp is in its future: it does not take that over, and goes on reading what it has. It does not stamp
-/// below what it has stamped, not even after a restart, when nobody tells it that its clock is wrong.
+/// The others' stamps are in its future: it does not replicate them, and keeps serving its own data. It never stamps
+/// below its earlier stamps, even after a restart with no peer to report that its clock is wrong.
 #[test]
-fn a_node_whose_clock_is_set_back_never_goes_back() {
+fn a_node_whose_clock_is_set_back_never_issues_an_earlier_stamp() {
     let Some(scene) = Scene::begin("a clock that is set back") else { return };
     let cluster = &scene.cluster;
     under_load(cluster, &scene.history, "load", |load| {

@@ -36,18 +36,18 @@ fn cut_and_mend(test: &str, regions: &[&'static str]) {
 }
 
 #[test]
-fn a_region_that_is_cut_off_goes_on_and_comes_back() {
+fn a_partitioned_region_keeps_working_and_converges_after_healing() {
     cut_and_mend("a region that is cut off", &["eu", "eu", "us"]);
 }
 
 #[test]
-fn a_node_that_is_cut_off_from_its_region_goes_on_and_comes_back() {
+fn a_node_partitioned_from_its_region_keeps_working_and_converges_after_healing() {
     cut_and_mend("a node that is cut off from its region", &["us", "eu", "eu"]);
 }
 
 /// What one sends does not arrive at the other; the other way all is well.
 #[test]
-fn a_link_that_carries_one_way_only_is_no_link() {
+fn a_one_way_partition_is_seen_as_a_cut_by_both_sides() {
     let Some(cluster) = cluster("a link that carries one way only", &["eu", "us", "ap"], &[]) else { return };
     let history = History::default();
     cluster.start_all();
@@ -78,7 +78,7 @@ fn a_link_may_flap() {
     cluster.start_all();
     under_load(&cluster, &history, "load", |load| {
         load.more([1, 2, 3], 10);
-        // Shorter and longer than it takes to see it, and so short that nobody does.
+        // Outages shorter and longer than the failure detection time, and some too short to be noticed.
         for (turn, millis) in [50, 400, 1_000, 100, 2_500, 200, 700, 10].into_iter().enumerate() {
             let host = cluster.network.host(if turn % 2 == 0 { 3 } else { 1 });
             host.unplug();

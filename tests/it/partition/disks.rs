@@ -23,7 +23,7 @@ fn a_node_whose_disk_is_lost_comes_back_as_a_new_one() {
     let history = History::default();
     cluster.start_all();
     under_load(&cluster, &history, "before", |load| load.more([1, 2, 3], 30));
-    // What was only there is lost with it.
+    // Writes that only this disk holds would be lost with it.
     cluster.converged();
     let lost = id(&cluster, 2);
     cluster.kill(2);
@@ -36,12 +36,12 @@ fn a_node_whose_disk_is_lost_comes_back_as_a_new_one() {
     });
     assert_ne!(id(&cluster, 2), lost);
     comes_to_rest(&cluster, &history);
-    // Nobody can say what the lost node knew of a ref, until somebody says that it will not come back.
+    // An unknown ref is unverifiable until an operator removes the lost node, which may have known it.
     let unknown = transition("artifact-0", "late", "late", &[resolved("nobody-opened-this", 1)]);
     let answers = |problem: &str| cluster.numbers().all(|number| cluster.post(number, &unknown).problem() == problem);
     assert!(answers("unverifiable-ref"));
     let forget = format!("/cluster/members/{lost}");
-    // Who was there a moment ago is not forgotten before somebody has seen that another node has its place.
+    // A recently connected member cannot be forgotten until a peer has seen that another node has replaced it.
     until("it can be forgotten", || {
         let client = cluster.client(1, BOUND);
         let answer = cluster.network.as_client(|| client.send("DELETE", &forget, &[], &[]).unwrap());
@@ -66,14 +66,14 @@ fn a_node_may_come_back_with_an_old_copy_of_its_disk() {
     cluster.start(2);
     cluster.met();
     under_load(&cluster, &history, "between", |load| load.more([1, 2, 3], 40));
-    // What was only there is lost with it.
+    // Writes that only this disk holds would be lost with it.
     cluster.converged();
     cluster.stop(2);
     std::fs::remove_dir_all(&data).unwrap();
     command("cp", &["-a", copy.to_str().unwrap(), data.to_str().unwrap()]).unwrap();
     under_load(&cluster, &history, "after", |load| {
         load.more([1, 3], 10);
-        // Nobody reaches it yet, and it stamps anew where the others have been already.
+        // It starts partitioned, and writes to feed positions that the others have already read.
         cluster.network.cut_off(&[2]);
         cluster.start(2);
         load.more([2], 20);

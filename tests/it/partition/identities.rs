@@ -57,7 +57,7 @@ fn goes_on(cluster: &Cluster, history: &History) {
     comes_to_rest(cluster, history);
 }
 
-/// Nobody posts to the copy before it has seen what it is: what it accepted alone would be lost with it.
+/// No client posts to the clone before it is fenced: writes that only the clone accepted would be lost with it.
 #[test]
 fn two_nodes_with_one_identity_see_it_and_take_no_writes() {
     let history = History::default();
@@ -80,10 +80,10 @@ fn two_nodes_with_one_identity_see_it_and_take_no_writes() {
     goes_on(&cluster, &history);
 }
 
-/// The copy reaches nobody at first, so both stamp: other things, at the same places of what is one feed to the others. These
-/// go over to the copy once the first is stopped, so that way round nothing is lost of what either has accepted.
+/// The clone is isolated at first, so both nodes write different facts at the same positions of one feed. The other nodes
+/// switch to the clone once the original stops, so in this order no accepted write of either node is lost.
 #[test]
-fn what_two_nodes_with_one_identity_have_accepted_is_merged() {
+fn writes_accepted_by_two_nodes_with_one_identity_are_merged() {
     let history = History::default();
     let Some(cluster) = copied("two nodes with one identity that do not meet", &history) else { return };
     cluster.network.cut_off(&[4]);
@@ -93,7 +93,7 @@ fn what_two_nodes_with_one_identity_have_accepted_is_merged() {
         cluster.start(4);
         for turn in 0..60 {
             let (artifact, id) = (format!("artifact-{}", turn % 6), format!("copy-{turn}"));
-            // Nobody can ask the copy for a ref, and nobody knows that it is there, so it opens none.
+            // Peers do not know of the clone and cannot look refs up there, so it opens none.
             let accepted = post(&cluster, &history, 4, &transition(&artifact, &id, &format!("s-{id}"), &[]));
             assert!(matches!(accepted, Outcome::Accepted(_)), "{accepted:?}");
         }
@@ -109,9 +109,9 @@ fn what_two_nodes_with_one_identity_have_accepted_is_merged() {
     goes_on(&cluster, &history);
 }
 
-/// As long as the first is there nobody would follow the copy, or ask it for a ref.
+/// While the original is up, no peer would follow the clone or look a ref up there.
 #[test]
-fn a_copy_that_takes_writes_is_a_member_or_none() {
+fn a_clone_that_only_other_peers_reach_is_fenced_with_its_original() {
     let history = History::default();
     let Some(cluster) = copied("a copy that only the others reach", &history) else { return };
     let (one, copy) = (cluster.network.host(2), cluster.network.host(4));

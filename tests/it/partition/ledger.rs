@@ -17,7 +17,7 @@ use super::load::End;
 
 const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 
-/// People who write at the same time, each a directive of his own.
+/// The number of concurrent authors, each with its own directive.
 const AUTHORS: usize = 4;
 
 /// How long an author waits for an answer before he asks another node.
@@ -73,7 +73,7 @@ pub(super) fn disks<'a>(test: &str, cluster: &'a Cluster, mebibytes: u64) -> Opt
 /// Takes a node down as a power cut does.
 pub(super) fn lose_power(cluster: &Cluster, number: u8, disk: &Disk) {
     // A file system that is shut down lets its processes live, and a sync that is under way may return success for what it has dropped.
-    // A machine without power tells nobody.
+    // A machine that loses power does not notify its peers.
     cluster.freeze(number);
     disk.cut();
     cluster.kill(number);
@@ -129,7 +129,7 @@ impl Written {
         }
     }
 
-    /// Waits until so many more writes of each author were acknowledged.
+    /// Waits until `count` more writes of each author are acknowledged.
     #[track_caller]
     pub(super) fn more(&self, count: u64) {
         let counts = || self.counts.each_ref().map(|count| count.load(Ordering::SeqCst));
@@ -220,7 +220,7 @@ fn writes_go_on_when_nodes_are_killed_and_none_is_lost() {
 }
 
 #[test]
-fn what_was_acknowledged_is_there_when_the_power_goes() {
+fn acknowledged_ledger_writes_survive_a_power_cut() {
     let Some(cluster) = cluster("a ledger whose nodes lose their power", &REGIONS, &[]) else { return };
     let Some(disks) = disks("a ledger whose nodes lose their power", &cluster, 1_024) else { return };
     cluster.start_all();
@@ -241,7 +241,7 @@ fn a_leader_that_is_cut_off_says_so_and_the_others_go_on() {
     let other = alone % 3 + 1;
     cluster.network.cut_off(&[alone]);
     until("the others write", || put(other, "meanwhile").status < 300);
-    until("who is alone knows", || cluster.status(alone)["ledger"]["state"] == "no_majority");
+    until("the isolated node reports no quorum", || cluster.status(alone)["ledger"]["state"] == "no_majority");
     let refused = put(alone, "alone");
     assert_eq!((refused.status, refused.problem()), (503, "no-majority".to_owned()));
     let read = ask(&cluster, alone, ("GET", "/directives/before"), &[], &Value::Null);
@@ -255,9 +255,9 @@ fn a_leader_that_is_cut_off_says_so_and_the_others_go_on() {
     assert_eq!(ask(&cluster, alone, ("GET", "/directives/alone"), &[LATEST], &Value::Null).status, 404);
 }
 
-/// What was read of the old ledger is no place in the new one, though both have an event with its number.
+/// A position in the old ledger is not valid in the new one, although both have an event with its number.
 #[test]
-fn a_ledger_that_lost_its_majority_goes_on_at_the_node_that_is_left() {
+fn a_ledger_that_lost_its_quorum_is_recovered_at_the_surviving_node() {
     let Some(cluster) = cluster("a ledger that is recovered", &REGIONS, &[]) else { return };
     cluster.start_all();
     form(&cluster);
@@ -287,7 +287,7 @@ fn a_ledger_that_lost_its_majority_goes_on_at_the_node_that_is_left() {
 
 /// Each request goes to another node than the one before it.
 #[test]
-fn a_directive_is_frozen_once_for_each_pull_request_whoever_is_asked() {
+fn a_directive_is_frozen_once_per_pull_request_through_any_node() {
     let Some(cluster) = cluster("frozen directives", &REGIONS, &[]) else { return };
     cluster.start_all();
     form(&cluster);

@@ -29,7 +29,7 @@ impl Emitters<'_> {
 }
 
 #[test]
-fn what_is_open_anywhere_can_be_resolved_anywhere() {
+fn a_pending_ref_can_be_resolved_at_any_node() {
     // A busy machine must not make a member seem silent.
     let patient = ["--repair-timeout-ms", "30000"];
     let Some(cluster) = cluster("refs opened at one node and resolved at another", &["eu", "us", "ap"], &patient)
@@ -57,7 +57,7 @@ fn what_is_open_anywhere_can_be_resolved_anywhere() {
         assert_eq!(emitters.resolve(number, "cut"), refused(503, "unverifiable-ref"));
     }
     emitters.open(2, "uncut");
-    assert!(emitters.resolve(3, "uncut").is_acknowledged(), "it is known to whom can be asked");
+    assert!(emitters.resolve(3, "uncut").is_acknowledged(), "a reachable peer knows the ref");
     assert_eq!(emitters.resolve(1, "uncut"), refused(503, "unverifiable-ref"));
     cluster.network.mend();
     cluster.met();

@@ -73,7 +73,7 @@ pub(crate) fn under_load_at<T>(
 }
 
 impl Load<'_> {
-    /// Waits until each of these nodes has acknowledged so many more transitions.
+    /// Waits until each of these nodes has acknowledged `count` more transitions.
     #[track_caller]
     pub(crate) fn more(&self, numbers: impl IntoIterator<Item = u8>, count: u64) {
         let now = |number: u8| self.acknowledged[usize::from(number) - 1].load(Ordering::SeqCst);

@@ -36,7 +36,7 @@ fn a_package_outlives_the_node_that_took_it() {
     };
     pulled_at(2);
     pulled_at(3);
-    // What a node has lost it fetches from another one: when somebody asks for it, and by itself.
+    // A node fetches lost files from a peer, both on demand and in the background.
     cluster.start(1);
     cluster.met();
     cluster.kill(2);
@@ -65,7 +65,7 @@ fn a_package_outlives_the_node_that_took_it() {
     pulled_at(3);
 }
 
-/// Whoever leaves may have the only copies.
+/// A leaving node may hold the only copies.
 #[test]
 fn a_package_outlives_the_nodes_that_leave() {
     let Some(cluster) = cluster("a package whose nodes leave", &["eu", "us", "ap"], &[]) else { return };

@@ -13,10 +13,10 @@ use plimsoll_tests::trace::transition;
 use super::load::{Load, under_load};
 use super::{all_retired_is_purged, cluster, comes_to_rest, retire};
 
-/// Whom it happens to.
+/// The node that suffers the fault.
 const VICTIM: u8 = 3;
 
-/// Those who see it.
+/// The nodes that observe the fault.
 const OTHERS: [u8; 2] = [1, 2];
 
 /// Short, so that something is purged while it happens; and longer than a node is away.
@@ -40,12 +40,12 @@ fn stands_still(cluster: &Cluster) {
 }
 
 #[test]
-fn a_node_may_be_killed_whatever_it_does() {
+fn a_node_recovers_from_a_kill_in_any_phase() {
     whatever_it_does("a node that is killed at every phase", is_killed);
 }
 
 #[test]
-fn a_node_may_stand_still_whatever_it_does() {
+fn a_node_recovers_from_a_pause_in_any_phase() {
     whatever_it_does("a node that stands still at every phase", stands_still);
 }
 

@@ -54,7 +54,7 @@ impl Blow {
 }
 
 #[test]
-fn both_planes_go_on_while_one_node_after_another_is_struck() {
+fn both_planes_keep_working_under_rolling_faults() {
     let test = "both planes under load";
     let builds = Builds::new();
     let settings = [&pushes::SETTINGS[..], &builds.settings()].concat();

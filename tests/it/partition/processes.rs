@@ -27,7 +27,7 @@ fn a_node_that_is_killed_under_load_comes_back() {
 }
 
 #[test]
-fn a_node_that_stands_still_for_a_while_goes_on() {
+fn a_paused_node_rejoins_and_converges() {
     let Some(cluster) = cluster("a node that stands still", &["eu", "eu", "us"], &[]) else { return };
     let history = History::default();
     cluster.start_all();

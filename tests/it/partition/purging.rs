@@ -1,4 +1,4 @@
-//! What was retired is purged, and nobody brings it back.
+//! Retired artifacts are purged, and no node brings them back.
 
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::History;
@@ -17,7 +17,7 @@ fn finds(cluster: &Cluster, number: u8, artifact: &str) -> bool {
 
 /// Artifacts that are retired at one node, while others are posted to everywhere, and a node is killed.
 #[test]
-fn what_was_retired_is_purged_everywhere_under_load() {
+fn retired_artifacts_are_purged_on_all_nodes_under_load() {
     let Some(cluster) = cluster("purging under load", &["eu", "us", "ap"], &RETENTION) else { return };
     let history = History::default();
     cluster.start_all();
@@ -47,7 +47,7 @@ fn what_was_retired_is_purged_everywhere_under_load() {
 
 /// A node that is cut off goes on taking writes, and the others purge without it.
 #[test]
-fn a_node_that_was_away_for_long_brings_what_it_has_and_nothing_that_was_retired() {
+fn a_long_partitioned_node_keeps_its_writes_and_revives_nothing_retired() {
     let Some(cluster) = cluster("a node that is away for long", &["eu", "us", "ap"], &RETENTION) else { return };
     let history = History::default();
     cluster.start_all();

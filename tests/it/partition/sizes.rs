@@ -26,7 +26,7 @@ const NAMES: [&str; 12] = [
     "-dash/#hash?.txt",
 ];
 
-/// Makes a file of so many bytes. No two pieces of it are equal.
+/// Writes a file of `mebibytes` MiB in which no two pieces are equal.
 fn write_large(path: &Path, mebibytes: u64) {
     let mut file = File::create(path).unwrap();
     let mut piece = vec![7; 1 << 20];

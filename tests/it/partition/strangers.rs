@@ -1,4 +1,4 @@
-//! Who is no peer: certificates of somebody else, and bytes that are no conversation.
+//! Connections that are not from peers: certificates of another CA, and bytes that are not the peer protocol.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -39,7 +39,7 @@ fn is_turned_away(cluster: &Cluster, tls: &Path) {
 }
 
 #[test]
-fn who_has_a_certificate_of_another_authority_is_turned_away() {
+fn a_peer_with_a_certificate_of_another_ca_is_refused() {
     let Some(cluster) = cluster("certificates of another authority", &["eu", "us", "ap"], &[]) else { return };
     let history = History::default();
     cluster.start(1);
@@ -87,7 +87,7 @@ fn say(address: &str, words: &[u8]) {
 }
 
 #[test]
-fn who_speaks_no_tls_does_no_harm() {
+fn non_tls_garbage_on_the_peer_port_does_no_harm() {
     let Some(cluster) = cluster("garbage at the peer port", &["eu", "us"], &[]) else { return };
     let history = History::default();
     cluster.start_all();
@@ -128,9 +128,9 @@ fn question(path: &str, flags: u8) -> Vec<u8> {
     [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(), frame(4, 0, 0, &[]), frame(1, flags, 1, &head)].concat()
 }
 
-/// Without certificates a peer port listens on this machine only, and takes anybody for a peer until it says hello.
+/// Without certificates the peer port listens on loopback only, and treats any client as a peer until its hello.
 #[test]
-fn who_speaks_nonsense_in_frames_does_no_harm() {
+fn malformed_frames_on_the_peer_port_do_no_harm() {
     let data = tempfile::tempdir().unwrap();
     let log = data.path().join("log");
     let start = plimsoll_tests::node::Start::on(&data.path().join("data"));

@@ -93,7 +93,7 @@ fn the_package_that_runs_and_the_two_before_it_do_not_expire() {
 }
 
 #[test]
-fn what_people_paste_is_understood_or_refused() {
+fn pasted_digests_and_subjects_are_normalised_or_refused() {
     let team = Team::start(1);
     team.trunk.write("site/index.html", "Hello");
     let site = team.trunk.path("site");

@@ -29,7 +29,7 @@ pub(crate) struct Found {
 
 static NUMBER: AtomicU64 = AtomicU64::new(0);
 
-/// Has so many clients send all they can for a while, and one request each at least. Each asks another member than the one before.
+/// Runs `clients` clients at full speed for `time`, with at least one request each. Clients are spread over the members in turn.
 pub(crate) fn run(kind: &Kind, members: &[String], clients: usize, time: Duration) -> Found {
     let begun = Instant::now();
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");

@@ -53,7 +53,7 @@ fn request(method: &str, url: &str, body: String) -> Request<Full<Bytes>> {
 }
 
 impl Nodes {
-    /// Starts so many of three, and forms their ledger.
+    /// Starts `count` of the three nodes, and forms their ledger.
     pub(crate) fn start(folder: &Path, count: usize) -> Self {
         let ports = free_ports(6);
         let (listen, peers) = (ports[..3].to_vec(), ports[3..].to_vec());

@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nobody_listening_is_a_failure_to_connect() {
+    async fn a_closed_port_is_a_connect_failure() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         drop(listener);

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn in_an_open_loop_all_who_queue_behind_a_stall_have_waited() {
+    async fn open_loop_latency_includes_the_time_queued_behind_a_stall() {
         let statistics = run(open(100), 500, 2 * SECOND, 201).await;
         let lane = statistics.lane(Operation::Post);
         assert_eq!((lane.answered, lane.latency.len(), lane.unsent), (1_000, 1_000, 0));
@@ -237,17 +237,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn in_a_closed_loop_one_request_has_waited() {
+    async fn in_a_closed_loop_a_stall_delays_only_one_request() {
         let statistics = run(Load::Closed, 5_000, 2 * SECOND, 201).await;
         let lane = statistics.lane(Operation::Post);
-        // The same stall, but nobody was to come while it lasted: one slow request in thousands.
+        // The same stall, but no request is due while it lasts: one slow request in thousands.
         assert!((7_900..=8_100).contains(&lane.answered), "{}", lane.answered);
         assert!((2_000..=2_002).contains(&millis(&statistics, 1.0)), "{}", millis(&statistics, 1.0));
         assert!(millis(&statistics, 0.999) <= 2, "{}", millis(&statistics, 0.999));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_still_queues_at_the_end_is_counted_as_waiting() {
+    async fn requests_still_queued_at_the_end_count_towards_latency() {
         let statistics = run(open(100), 500, 100 * SECOND, 201).await;
         let lane = statistics.lane(Operation::Post);
         // 399 requests after the warm-up went well, the 500th was answered far too late, 600 never got their turn.

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_returns_is_on_disk() {
+    async fn append_returns_after_its_records_are_written() {
         let directory = tempfile::tempdir().unwrap();
         let log = GroupCommit::start(directory.path()).unwrap();
         let (first, second) = tokio::join!(log.append(1), log.append(9));

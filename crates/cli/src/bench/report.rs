@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_and_rates_are_what_was_recorded() {
+    fn percentiles_and_rates_match_the_recorded_samples() {
         let report = report(Offered::Closed);
         let post = &report.operations[0];
         let Latency { p50, p90, p99, p999, max } = post.latency_us;
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_says_which_loop_it_was_and_what_went_wrong() {
+    fn the_text_report_shows_the_loop_type_and_the_errors() {
         let text = report(Offered::Open { rate: 500 }).to_string();
         for part in [
             "open loop: 500 requests/s",

@@ -289,7 +289,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_sized_answer_reads_the_same_however_it_is_cut(
+        fn a_content_length_response_parses_the_same_however_it_is_split(
             status in 200_u16..600,
             body in proptest::collection::vec(any::<u8>(), 0..20_000),
             cuts in proptest::collection::vec(any::<usize>(), 0..12),
@@ -306,7 +306,7 @@ mod tests {
         }
 
         #[test]
-        fn a_chunked_answer_reads_the_same_however_it_is_cut(
+        fn a_chunked_response_parses_the_same_however_it_is_split(
             chunks in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 1..3_000), 0..6),
             cuts in proptest::collection::vec(any::<usize>(), 0..12),
             trailer in prop_oneof![Just(""), Just("digest: abc\r\n")],
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_cannot_read_is_refused_by_name() {
+    fn each_malformed_response_gets_its_specific_error() {
         refuses("SMTP 220 hello\r\n\r\n", Malformed::Head);
         refuses("HTTP/1.1 200 OK\r\n\r\n", Malformed::Unframed);
         refuses("HTTP/1.1 200 OK\r\ncontent-length: ten\r\n\r\n", Malformed::ContentLength);
@@ -351,13 +351,13 @@ mod tests {
     }
 
     #[test]
-    fn a_head_without_end_is_given_up() {
+    fn an_oversized_response_head_is_refused() {
         let long = format!("HTTP/1.1 200 OK\r\nx: {}", "a".repeat(HEAD_BYTES_MAX + READ_BYTES));
         refuses(&long, Malformed::LongHead);
     }
 
     #[test]
-    fn the_server_says_whether_the_connection_goes_on() {
+    fn keep_alive_follows_the_http_version_and_the_connection_header() {
         for (head, expected) in [
             ("HTTP/1.1 304 X\r\n\r\n", Persistence::KeepAlive),
             ("HTTP/1.1 204 X\r\nConnection: close\r\n\r\n", Persistence::Close),

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_schedule_does_not_ask_what_time_it_is() {
+    fn an_open_loop_schedule_ignores_the_current_time() {
         let start = Instant::now();
         let mut schedule = Schedule::new(open(10), start, 0, 1);
         let late = start + Duration::from_secs(60);
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn at_high_rates_neighbours_wake_together_and_never_early() {
+    fn at_high_rates_wake_ups_are_rounded_up_to_a_grid() {
         let start = Instant::now();
         let mut schedule = Schedule::new(open(70_000), start, 0, 1);
         for _ in 0..1_000 {

@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_cannot_load_is_refused() {
+    fn an_unsupported_url_or_a_token_with_line_breaks_is_refused() {
         for url in ["https://node.example", "node.example:80", "ftp://node.example", "http://"] {
             assert!(Target::parse(url, None).is_err(), "{url}");
         }

@@ -357,7 +357,7 @@ n-3   us      down   us.example:7171  0.1.0    -                -      -        
     }
 
     #[test]
-    fn the_members_are_told_with_their_addresses() {
+    fn the_members_table_shows_peer_and_http_addresses() {
         let expected = "\
 node  region  peer             http             state
 n-1   eu      eu.example:7172  this node        ready
@@ -392,7 +392,7 @@ n-2   us      us.example:7172  us.example:7171  alive";
     }
 
     #[tokio::test(start_paused = true)]
-    async fn other_data_are_wrong_once_they_stay() {
+    async fn a_digest_mismatch_is_reported_only_when_it_persists() {
         let told = |digest: &str| ClusterMember { digest: Some(digest.to_owned()), ..member("n-2") };
         let mut differences = Differences::default();
         let mut see = |digest| {
@@ -414,7 +414,7 @@ n-2   us      us.example:7172  us.example:7171  alive";
     }
 
     #[test]
-    fn an_age_is_told_in_the_unit_that_fits() {
+    fn an_age_is_formatted_in_a_suitable_unit() {
         assert_eq!(
             [999, 1_000, 59_999, 60_000, 3_599_999, 7_200_000].map(age),
             ["999 ms", "1.0 s", "59.9 s", "1 min", "59 min", "2 h"]

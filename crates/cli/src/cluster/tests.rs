@@ -23,7 +23,7 @@ async fn a_status_is_a_table_and_a_summary_and_for_programs_the_body() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_status_that_is_watched_is_shown_until_it_is_refused() {
+async fn status_watch_refreshes_every_second_until_a_request_is_refused() {
     for output in ["text", "json"] {
         let node = FakeNode::new();
         *node.requests_left.lock().unwrap() = Some(3);
@@ -40,7 +40,7 @@ async fn a_status_that_is_watched_is_shown_until_it_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_status_that_is_watched_outlasts_a_node_that_is_away() {
+async fn status_watch_keeps_retrying_while_the_node_is_down() {
     let node = FakeNode::new();
     node.is_down.store(true, SeqCst);
     let back = {
@@ -83,7 +83,7 @@ async fn a_node_that_leaves_says_so_and_one_that_cannot_says_that_it_stays() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn which_of_several_nodes_leaves_is_not_left_to_chance() {
+async fn leave_refuses_more_than_one_url() {
     let [near, far] = [FakeNode::at_distance("a", 1), FakeNode::at_distance("b", 50)];
     let run = FakeNode::run_at(&[near.clone(), far.clone()], &["leave"]).await;
     assert_eq!(run.exit, Exit::Config);
@@ -94,7 +94,7 @@ async fn which_of_several_nodes_leaves_is_not_left_to_chance() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_is_forgotten_unless_it_is_there_or_nobody_knows_it() {
+async fn forget_removes_a_member_unless_it_is_connected_or_unknown() {
     let node = FakeNode::new();
     let run = node.run(&["forget", "00000000000000d0"]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "removed 00000000000000d0\n"));
@@ -106,11 +106,11 @@ async fn a_member_is_forgotten_unless_it_is_there_or_nobody_knows_it() {
     assert!(run.remarks.contains("plimsoll members"), "{}", run.remarks);
     let asked = node.requests.lock().unwrap().len();
     assert_eq!(node.run(&["forget", "b"]).await.exit, Exit::Refused);
-    assert_eq!(node.requests.lock().unwrap().len(), asked, "what is no node id is not sent");
+    assert_eq!(node.requests.lock().unwrap().len(), asked, "an invalid node id is not sent");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_that_may_not_is_told_which_scope_it_lacks() {
+async fn a_forbidden_request_names_the_missing_scope() {
     let node = FakeNode::new();
     node.is_forbidden.store(true, SeqCst);
     for line in [&["status"][..], &["status", "--watch"], &["members"], &["leave"], &["forget", "00000000000000d0"]] {

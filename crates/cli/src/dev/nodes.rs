@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_of_a_single_node_goes_on_as_the_first_ones() {
+    fn an_existing_single_node_store_is_reused_by_the_first_node() {
         let data = tempfile::tempdir().unwrap();
         assert_eq!(folder(data.path(), 0), data.path().join("node-1"));
         fs::create_dir(data.path().join("redb")).unwrap();
@@ -196,10 +196,10 @@ mod tests {
     }
 
     #[test]
-    fn the_nodes_listen_on_ports_that_follow_as_far_as_they_are_free() {
+    fn nodes_use_consecutive_ports_and_fall_back_to_any_free_port() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap();
-        assert_eq!(listen(Some(address), 0), address, "what was asked for is not passed over in silence");
+        assert_eq!(listen(Some(address), 0), address, "the requested address is never silently replaced");
         let before = SocketAddr::new(address.ip(), address.port() - 1);
         assert_eq!(listen(Some(before), 1), "127.0.0.1:0".parse().unwrap());
         for place in 0..9 {

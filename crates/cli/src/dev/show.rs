@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn each_node_takes_a_part_and_no_artifact_is_in_two() {
+    fn the_trace_is_split_across_all_nodes_by_artifact() {
         for count in [1, 2, 3, 9] {
             let parts = parts(TRACE, count).unwrap();
             assert_eq!(parts.iter().map(Vec::len).sum::<usize>(), 848);

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_of_all_cores_is_in_order_and_ends_with_the_first_failure() {
+    fn parallel_work_keeps_its_order_and_stops_at_the_first_failure() {
         let doubled = on_all_cores(0..1_000, |number| Ok(2 * number)).unwrap();
         assert_eq!(doubled, (0..1_000).map(|number| 2 * number).collect::<Vec<_>>());
         let fail = |number: u32| match number {

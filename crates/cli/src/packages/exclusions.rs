@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_hold_whatever_program_has_written_them() {
+    fn gitignore_works_with_any_line_ending_a_bom_or_decomposed_unicode() {
         let folder = tempfile::tempdir().unwrap();
         let names = "*.log\n/dist/\ngehälter.csv\n!keep.log\n";
         for text in [

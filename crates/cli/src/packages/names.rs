@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_shown() {
+    fn non_utf8_names_are_escaped_and_unicode_names_are_composed() {
         assert_eq!(shown(Path::new(OsStr::from_bytes(b"caf\xe9.txt"))), r#""caf\xE9.txt""#);
         assert_eq!(composed(OsStr::new("U\u{308}")), "Ü");
     }

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_there_in_another_form_is_the_same_file() {
+    fn a_name_in_another_unicode_normal_form_maps_to_the_existing_file() {
         let folder = tempfile::tempdir().unwrap();
         let there = folder.path().join("e\u{301}te\u{301}/U\u{308}.html");
         fs::create_dir(there.parent().unwrap()).unwrap();

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_files_are_one_line() {
+    fn a_warning_lists_ten_files_and_counts_the_rest() {
         let warning = Warning::about("these are odd", (0..10_000).map(|number| number.to_string())).unwrap();
         assert_eq!(warning.text(), "these are odd: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 9990 more");
         assert!(Warning::about("these are odd", []).is_none());

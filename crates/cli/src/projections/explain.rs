@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_lost_is_named_and_so_is_who_differs() {
+    fn explain_shows_discarded_resolutions_and_the_version_at_each_member() {
         let said = |id: &str| Said { transition_id: id.to_owned(), stamp: format!("stamp-{id}") };
         let resolved = |number| ProducedRef::Resolved {
             target_repo: "acme/web".to_owned(),

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_transition_is_refused_as_the_node_would() {
+    fn an_invalid_transition_is_refused_with_the_same_problem_kind_as_at_the_node() {
         let kind = |text: &[u8]| parse(text).unwrap_err().known_kind().unwrap();
         assert_eq!(kind(b"{"), Kind::NotJson);
         assert_eq!(kind(b""), Kind::NotJson);

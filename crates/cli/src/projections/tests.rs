@@ -38,14 +38,14 @@ async fn a_conflict_has_its_exit_code_and_says_what_to_do() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_file_that_is_not_there_is_a_matter_of_configuration() {
+async fn a_missing_input_file_is_a_configuration_error() {
     let run = FakeNode::new().run(&["post", "no-such-file"]).await;
     assert_eq!(run.exit, Exit::Config);
     assert!(run.remarks.contains("no-such-file"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_found_is_told_in_text_without_escapes_and_as_a_problem_document() {
+async fn not_found_is_printed_as_escaped_text_or_as_a_problem_document() {
     let node = FakeNode::new();
     let run = node.run(&["get", "nobody"]).await;
     assert_eq!(run.exit, Exit::Refused);
@@ -81,7 +81,7 @@ async fn a_status_cannot_make_a_row_nor_steer_the_terminal() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_that_waits_says_once_what_for() {
+async fn a_retrying_command_prints_the_reason_once() {
     let wait = Duration::from_secs(10);
     let patience = RetryPolicy { base: wait, cap: wait, ..RetryPolicy::default() };
     let run = FakeNode::run_with(&[FakeNode::new()], &["directive", "list"], patience).await;
@@ -104,13 +104,13 @@ async fn a_change_of_a_directive_that_is_missing_says_how_to_write_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_delete_says_so() {
+async fn delete_prints_the_retired_artifact() {
     let run = FakeNode::new().run(&["delete", "a"]).await;
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "retired a\n"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_for_nothing_is_refused() {
+async fn wait_without_a_condition_is_refused_before_any_request() {
     let node = FakeNode::new();
     assert_eq!(node.run(&["cursor", "a", "--wait", "5"]).await.exit, Exit::Config);
     assert_eq!(node.requests.lock().unwrap().len(), 0);

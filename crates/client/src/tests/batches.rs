@@ -51,7 +51,7 @@ async fn each_line_has_its_answer_and_a_refused_one_fails_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broken_answer_is_taken_up_at_the_first_line_without_one() {
+async fn a_broken_response_resumes_at_the_first_unanswered_line() {
     let lines = [line("a", "1"), line("b", "2"), line("c", "3")];
     let cut = [ok("a", "1"), ok("b", "2")[..20].to_owned()].concat();
     let script = vec![
@@ -67,7 +67,7 @@ async fn a_broken_answer_is_taken_up_at_the_first_line_without_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lines_that_may_pass_later_are_posted_again_in_order() {
+async fn lines_with_transient_errors_are_retried_in_order() {
     let lines = [line("a", "1"), line("b", "2"), line("c", "3"), line("b", "4")];
     let script = vec![
         Reply::stream(NDJSON, &[&ok("a", "1"), &refused(Kind::Overloaded), &ok("c", "3"), &refused(Kind::RateLimited)]),
@@ -96,7 +96,7 @@ async fn post_in_order(script: Vec<Reply>, lines: &[Bytes]) -> (Vec<u16>, Vec<St
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_held_back_is_posted_again_with_what_held_it_back() {
+async fn held_back_lines_are_retried_with_the_line_that_blocked_them() {
     let lines = [line("a", "1"), line("a", "2"), line("b", "3")];
     let script = vec![
         Reply::stream(NDJSON, &[&refused(Kind::UnverifiableRef), &refused(Kind::HeldBack), &ok("b", "3")]),
@@ -108,7 +108,7 @@ async fn what_was_held_back_is_posted_again_with_what_held_it_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_has_no_answer_is_held_back_behind_a_line_that_was_refused_for_good() {
+async fn unanswered_lines_are_held_back_behind_a_permanently_refused_line() {
     let lines = [line("a", "1"), line("c", "2"), line("a", "3"), line("b", "4"), line("c", "5")];
     let script = vec![
         Reply::broken_stream(NDJSON, &[&refused(Kind::UnknownPendingRef), &refused(Kind::TransitionConflict)]),
@@ -120,7 +120,7 @@ async fn what_has_no_answer_is_held_back_behind_a_line_that_was_refused_for_good
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_may_be_taken_later_is_held_back_behind_a_line_that_was_refused_for_good() {
+async fn retryable_lines_are_held_back_behind_a_permanently_refused_line() {
     let lines = [line("a", "1"), line("a", "2"), line("b", "3")];
     let script = vec![
         Reply::stream(NDJSON, &[&refused(Kind::UnknownPendingRef), &refused(Kind::Overloaded)]),
@@ -132,7 +132,7 @@ async fn what_may_be_taken_later_is_held_back_behind_a_line_that_was_refused_for
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_answered_comes_with_the_failure() {
+async fn a_batch_error_includes_the_responses_received_so_far() {
     let lines = [line("a", "1"), line("b", "2")];
     let script = vec![Reply::broken_stream(NDJSON, &[&ok("a", "1")]), Reply::problem(Kind::Unauthenticated)];
     let (result, _) = post(script, &lines).await;
@@ -142,7 +142,7 @@ async fn what_was_answered_comes_with_the_failure() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_refused_before_it_is_read_tells_why() {
+async fn a_batch_refused_before_its_body_is_read_reports_the_problem() {
     let lines: Vec<Bytes> = (0..5_000).map(|index| line(&"x".repeat(200), &index.to_string())).collect();
     let script = (0..2).map(|_| Reply::Early(node::problem(Kind::Unauthenticated))).collect();
     let (result, _) = post(script, &lines).await;
@@ -150,7 +150,7 @@ async fn a_batch_refused_before_it_is_read_tells_why() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_stops_says_so_in_a_line_of_its_own() {
+async fn a_not_ready_line_from_a_stopping_node_resumes_the_batch() {
     let lines = [line("a", "1"), line("a", "2"), line("a", "3")];
     let script = vec![
         Reply::stream(NDJSON, &[&ok("a", "1"), &refused(Kind::NotReady)]),
@@ -180,7 +180,7 @@ async fn lines_that_would_shift_the_others_are_not_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_that_the_node_ends_is_taken_up_at_the_line_it_ended_at() {
+async fn a_batch_ended_by_the_node_resumes_at_the_line_where_it_ended() {
     let lines = [line("a", "1"), line("a", "2"), line("a", "3")];
     let script = vec![
         Reply::stream(NDJSON, &[&ok("a", "1"), &refused(Kind::RateLimited)]),

@@ -43,7 +43,7 @@ async fn each_request_is_the_one_of_the_contract() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_may_pass_is_tried_again() {
+async fn cluster_requests_are_retried_on_transient_errors() {
     let node = Node::new([Reply::Drop, Reply::problem(Kind::Internal), Reply::json(200, &status())]);
     node.client().cluster().await.unwrap();
     assert_eq!(node.finished().len(), 3);
@@ -53,7 +53,7 @@ async fn what_may_pass_is_tried_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_is_given_its_time_to_leave() {
+async fn leave_has_a_timeout_of_more_than_30_seconds() {
     let began = Instant::now();
     let node = Node::new([Reply::Silence]);
     let client = node.client_of(|builder| builder.retry(RetryPolicy::never()));
@@ -64,7 +64,7 @@ async fn a_node_is_given_its_time_to_leave() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_could_not_leave_has_not_and_is_not_asked_again() {
+async fn an_under_replicated_leave_is_not_applied_and_not_retried() {
     let node = Node::new([Reply::problem(Kind::UnderReplicated)]);
     let error = node.client().leave().await.unwrap_err();
     assert_eq!((error.kind(), error.outcome()), (Some(Kind::UnderReplicated), Outcome::NotApplied));
@@ -72,7 +72,7 @@ async fn a_node_that_could_not_leave_has_not_and_is_not_asked_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_node_id_is_not_sent() {
+async fn an_invalid_node_id_is_refused_without_a_request() {
     let node = Node::new([]);
     for id in ["", "..", "00c0ffee00c0ffe", "00c0ffee00c0ffee0", "00c0ffee00c0/fee", "00c0ffee00c0ffeg"] {
         let error = node.client().forget(id).await.unwrap_err();
@@ -82,7 +82,7 @@ async fn what_is_no_node_id_is_not_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_success_that_is_not_theirs_is_no_success() {
+async fn an_unexpected_success_status_is_an_error_with_an_unknown_outcome() {
     let node = Node::new([Reply::empty(200)]);
     let error = node.client().set_cut(true).await.unwrap_err();
     assert!(matches!(error.cause(), Cause::UnexpectedAnswer { .. }), "{error}");
@@ -91,7 +91,7 @@ async fn a_success_that_is_not_theirs_is_no_success() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_several_nodes_only_the_one_that_is_talked_to_is_told() {
+async fn leave_goes_only_to_the_current_node_and_never_fails_over() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::problem(Kind::NotReady), Reply::Drop, Reply::empty(204)]);
     world.client.leave().await.unwrap();

@@ -53,7 +53,7 @@ async fn a_refused_connection_moves_a_post_to_the_next_nearest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_node_cannot_do_now_goes_to_the_others_with_the_same_body() {
+async fn a_transient_error_fails_over_with_the_same_body() {
     for failure in [
         || Reply::problem(Kind::NotReady),
         || Reply::retry_after(Kind::RateLimited, 3600),
@@ -75,7 +75,7 @@ async fn what_a_node_cannot_do_now_goes_to_the_others_with_the_same_body() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_refused_for_good_goes_nowhere_else() {
+async fn a_permanent_error_does_not_fail_over() {
     for kind in [Kind::TransitionConflict, Kind::InvalidField, Kind::Unauthenticated, Kind::QuotaExceeded] {
         let world = World::at_a(|builder| builder).await;
         world.a.expect([Reply::problem(kind)]);
@@ -102,7 +102,7 @@ async fn a_full_disk_sends_writes_elsewhere_and_leaves_reads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_stays_where_it_went_and_returns_once_the_nearest_is_ready() {
+async fn the_client_fails_back_only_when_the_nearest_node_is_ready() {
     let world = World::at_a(|builder| builder).await;
     world.a.is_down.store(true, SeqCst);
     assert_eq!(world.reader_after(Duration::ZERO).await, ["b", "b"]);
@@ -117,7 +117,7 @@ async fn it_stays_where_it_went_and_returns_once_the_nearest_is_ready() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_that_asked_to_be_left_alone_is_left_alone() {
+async fn a_rate_limited_node_is_avoided_until_retry_after_has_passed() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::retry_after(Kind::RateLimited, 40)]);
     world.b.expect([Reply::json(201, &accepted())]);
@@ -128,7 +128,7 @@ async fn one_that_asked_to_be_left_alone_is_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_moves_to_one_that_has_become_clearly_nearer() {
+async fn the_client_switches_to_a_node_that_has_become_clearly_nearer() {
     let world = World::at_a(|builder| builder).await;
     world.a.moves_to_distance(400);
     let mut readers = Vec::new();
@@ -140,15 +140,15 @@ async fn it_moves_to_one_that_has_become_clearly_nearer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_is_not_used_asks_nothing() {
+async fn an_idle_client_does_not_probe_its_endpoints() {
     let world = World::at_a(|builder| builder).await;
     world.a.is_down.store(true, SeqCst);
     tokio::time::sleep(Duration::from_secs(3600)).await;
-    assert_eq!(world.switches(), Vec::<String>::new(), "nobody has looked");
+    assert_eq!(world.switches(), Vec::<String>::new(), "an idle client sends no probes");
 }
 
 #[tokio::test(start_paused = true)]
-async fn attempts_go_round_and_end_at_each_endpoint() {
+async fn attempts_rotate_over_the_endpoints_up_to_the_limit_for_each() {
     let attempts_max = NonZeroU32::new(2).unwrap();
     let world = World::at_a(|builder| builder.retry(RetryPolicy { attempts_max, ..RetryPolicy::default() })).await;
     for node in world.nodes() {
@@ -211,11 +211,11 @@ async fn a_post_under_a_precondition_moves_only_while_it_certainly_was_not_appli
     world.read().await.unwrap();
     let [_, at_b, _] = world.finished();
     assert_eq!(at_b[0].header("if-match"), Some(format!("\"{TOKEN}\"").as_str()));
-    assert_eq!(at_b.len(), 2, "whoever looks again looks at the node that refused");
+    assert_eq!(at_b.len(), 2, "the next read goes to the node that refused");
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_endpoint_tells_which_node_it_is_or_why_not() {
+async fn nodes_lists_every_endpoint_with_its_error_if_it_is_down() {
     let world = World::new();
     world.b.is_down.store(true, SeqCst);
     let nodes = world.client.nodes().await;
@@ -225,7 +225,7 @@ async fn each_endpoint_tells_which_node_it_is_or_why_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_narrowed_client_goes_nowhere_else() {
+async fn a_narrowed_client_uses_only_its_selected_endpoints() {
     let world = World::at_a(|builder| builder).await;
     assert!(world.client.narrowed(|_| false).is_none());
     let narrowed = world.client.narrowed(|url| url == "http://b.test").unwrap();

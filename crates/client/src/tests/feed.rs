@@ -78,7 +78,7 @@ async fn silence_beyond_three_heartbeats_is_a_dead_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_position_that_is_gone_is_the_callers_to_solve() {
+async fn an_expired_position_is_a_permanent_error() {
     let node = Node::new([Reply::problem(Kind::PositionGone)]);
     let error = node.client().changes(Some("p-0".to_owned())).next().await.unwrap_err();
     assert_eq!((error.kind(), error.is_transient()), (Some(Kind::PositionGone), false));
@@ -86,7 +86,7 @@ async fn a_position_that_is_gone_is_the_callers_to_solve() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_longer_than_the_policy_is_reported_and_can_be_sat_out() {
+async fn an_outage_beyond_the_retry_policy_is_reported_and_the_feed_can_continue() {
     let script = (0..10).map(|_| Reply::Refuse).chain([Reply::open_stream(EVENTS, &[&event("p-1", "a")])]);
     let node = Node::new(script);
     let mut changes = node.client().changes(None);
@@ -111,7 +111,7 @@ async fn cancelling_loses_no_event() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_an_event_stream_is_refused() {
+async fn a_malformed_event_stream_is_a_permanent_error() {
     let huge = format!("data: {}", "x".repeat(crate::sse::LINE_BYTES_MAX));
     for reply in [
         Reply::stream("text/html", &["<html>"]),
@@ -143,7 +143,7 @@ fn moved(error: &Error) -> (Option<&str>, &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_connects_to_the_same_node_again_although_others_are_there() {
+async fn the_feed_reconnects_to_the_same_node_although_others_are_up() {
     let world = World::at_a(|builder| builder).await;
     let mut changes = followed(&world).await;
     // The connection that broke was the first of ten attempts.
@@ -155,7 +155,7 @@ async fn it_connects_to_the_same_node_again_although_others_are_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn once_its_node_is_given_up_another_is_followed_from_its_present_and_that_is_told() {
+async fn a_feed_failover_is_reported_and_starts_at_the_head_of_the_new_node() {
     let world = World::at_a(|builder| builder).await;
     let mut changes = followed(&world).await;
     world.a.is_down.store(true, SeqCst);
@@ -170,7 +170,7 @@ async fn once_its_node_is_given_up_another_is_followed_from_its_present_and_that
 }
 
 #[tokio::test(start_paused = true)]
-async fn its_node_is_taken_up_where_it_stood_if_it_comes_back_before_another_is_followed() {
+async fn the_feed_resumes_at_its_node_if_that_recovers_before_a_failover() {
     let world = World::at_a(|builder| builder).await;
     let mut changes = followed(&world).await;
     world.a.expect((0..9).map(|_| Reply::problem(Kind::NotReady)));
@@ -207,7 +207,7 @@ async fn a_position_that_no_node_knows_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_position_whose_node_stays_away_ends_at_anothers_present() {
+async fn a_position_of_an_unreachable_node_fails_over_to_the_head_of_another() {
     let world = World::at_a(|builder| builder).await;
     world.c.is_down.store(true, SeqCst);
     for node in [&world.a, &world.b] {
@@ -222,7 +222,7 @@ async fn a_position_whose_node_stays_away_ends_at_anothers_present() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_no_node_answers_it_is_told_and_can_be_sat_out() {
+async fn an_outage_of_all_nodes_is_reported_and_the_feed_resumes_after_it() {
     let world = World::at_a(|builder| builder).await;
     let mut changes = followed(&world).await;
     world.nodes().iter().for_each(|node| node.is_down.store(true, SeqCst));
@@ -236,7 +236,7 @@ async fn where_no_node_answers_it_is_told_and_can_be_sat_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_breaks_does_not_send_other_requests_away() {
+async fn a_broken_stream_does_not_fail_over_other_requests() {
     let world = World::at_a(|builder| builder).await;
     let mut changes = followed(&world).await;
     world.a.expect([Reply::open_stream(EVENTS, &[&event("a-2", "y")])]);

@@ -190,7 +190,7 @@ impl Node {
         if let Some(round_trip) = round_trip {
             tokio::time::sleep(round_trip).await;
             if matches!(request.uri().path(), "/readyz" | "/healthz") {
-                assert!(request.headers().get("authorization").is_none(), "a probe does not tell who is asking");
+                assert!(request.headers().get("authorization").is_none(), "a probe carries no API token");
                 let is_refused = request.uri().path() == "/readyz" && self.is_unready.load(SeqCst);
                 return Ok(answer(if is_refused { 503 } else { 200 }, "application/json", pieces(["{}".to_owned()])));
             }

@@ -47,7 +47,7 @@ fn reads_its_writes(builder: Builder) -> Builder {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_read_on_another_node_demands_the_clients_own_last_write() {
+async fn a_read_after_failover_waits_for_the_last_write_of_the_client() {
     let world = World::at_a(reads_its_writes).await;
     world.a.expect([Reply::json(201, &accepted()), Reply::Drop]);
     world.b.expect([
@@ -71,7 +71,7 @@ async fn a_read_on_another_node_demands_the_clients_own_last_write() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_does_not_arrive_in_time_is_told_and_nothing_older_is_read() {
+async fn a_write_not_replicated_in_time_fails_the_read_instead_of_returning_stale_data() {
     let world = World::at_a(reads_its_writes).await;
     world.a.expect([Reply::json(201, &accepted()), Reply::problem(Kind::NotReady)]);
     world.b.expect([Reply::problem(Kind::NotYetReplicated)]);
@@ -83,7 +83,7 @@ async fn a_write_that_does_not_arrive_in_time_is_told_and_nothing_older_is_read(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_read_that_moves_after_its_demand_demands_again() {
+async fn read_your_writes_is_checked_again_after_a_failover() {
     let world = World::at_a(reads_its_writes).await;
     world.a.expect([Reply::json(201, &accepted()), Reply::json(200, &cursor()), Reply::Drop]);
     world.b.expect([Reply::json(200, &cursor()), Reply::json(200, &projection())]);
@@ -94,7 +94,7 @@ async fn a_read_that_moves_after_its_demand_demands_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiting_for_a_change_comes_after_the_demand() {
+async fn a_long_poll_starts_after_the_read_your_writes_check() {
     let world = World::at_a(reads_its_writes).await;
     world.a.expect([Reply::json(201, &accepted()), Reply::json(200, &cursor()), Reply::empty(304)]);
     world.post(&PostOptions::default()).await.unwrap();
@@ -110,7 +110,7 @@ async fn waiting_for_a_change_comes_after_the_demand() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_demanded_unasked_nor_of_what_is_retired() {
+async fn read_your_writes_is_off_by_default_and_skips_retired_artifacts() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::json(201, &accepted()), Reply::json(200, &cursor())]);
     world.post(&PostOptions::default()).await.unwrap();
@@ -139,7 +139,7 @@ fn ok(transition_id: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_goes_on_at_another_node_once_no_clock_can_be_behind() {
+async fn a_partly_accepted_batch_waits_out_clock_drift_before_it_fails_over() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::broken_stream(NDJSON, &[&ok("1")])]);
     world.b.expect([Reply::stream(NDJSON, &[&ok("2"), &ok("3")])]);
@@ -156,7 +156,7 @@ async fn a_batch_goes_on_at_another_node_once_no_clock_can_be_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_that_nothing_was_taken_of_moves_at_once() {
+async fn a_batch_with_no_accepted_line_fails_over_at_once() {
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::problem(Kind::NotReady)]);
     let full = json!({"status": 507, "body": Problem::new(Kind::DiskFull, "as scripted")});

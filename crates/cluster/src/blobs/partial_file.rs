@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn bytes_can_be_read_once_they_have_come() {
+    async fn a_reader_waits_until_the_requested_bytes_are_written() {
         let fetching = Fetch::default();
         let hashes = PieceHashes::of_one_piece(&Digest::of(b""), 0).unwrap();
         let publish = || fetching.publish(tempfile::tempfile().unwrap(), hashes.clone());

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_two_are_of_two_regions_and_all_nodes_have_their_part() {
+    fn the_top_two_nodes_are_in_different_regions_and_placement_is_balanced() {
         let mut kept = [0; 6];
         for number in 0..600_u64 {
             let ranked = ranked(members(6), &Digest::of(&number.to_be_bytes()));
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_member_changes_little() {
+    fn adding_a_member_moves_few_blobs() {
         let first = |count, number: u64| ranked(members(count), &Digest::of(&number.to_be_bytes()))[0];
         let moved = (0..600).filter(|number| first(5, *number) != first(6, *number)).count();
         assert!((50..250).contains(&moved), "{moved} of 600");

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn entries_are_sent_by_the_leader_that_has_them_and_without_a_gap() {
+    async fn entries_are_sent_only_under_the_current_vote_and_without_gaps() {
         let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
         let working = tokio::spawn(work.run_as_task(|| std::future::ready(())));
         let peers = Arc::new(AcceptingPeers::default());

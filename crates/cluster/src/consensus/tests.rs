@@ -304,10 +304,10 @@ async fn any_node_accepts_writes_and_serves_linearizable_reads() {
     for (number, node) in nodes.iter().enumerate() {
         let id = format!("spec-{number}");
         node.put(&id, "text").await.unwrap();
-        assert!(node.goal(&id).is_some(), "what was answered is seen at once");
+        assert!(node.goal(&id).is_some(), "an acknowledged write is visible at once");
         for other in &nodes {
             other.consensus.catch_up_with_latest().await.unwrap();
-            assert!(other.goal(&id).is_some(), "and elsewhere by who asks for the latest");
+            assert!(other.goal(&id).is_some(), "linearizable reads see it at all nodes");
         }
     }
     let by = nodes[0].put_with(Some("retry"), "spec", "text", Expected::Absent).await.unwrap();
@@ -320,7 +320,7 @@ async fn any_node_accepts_writes_and_serves_linearizable_reads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_text_comes_to_all() {
+async fn long_texts_replicate_to_all_nodes() {
     let net = Net::default();
     let nodes = net.three().await;
     // More at once than one frame holds, and short ones among them.
@@ -373,7 +373,7 @@ async fn a_leader_that_is_soon_back_has_to_be_elected_again() {
     let leader = leading.remove(0);
     let (number, engine) = (leader.id.number(), leader.crash(&net).await);
     nodes.push(net.start(number, engine, false).await);
-    until("somebody leads", || nodes.iter().any(Node::leads)).await;
+    until("a leader is elected", || nodes.iter().any(Node::leads)).await;
     assert!(nodes.iter().find(|node| node.leads()).unwrap().term() > before);
     nodes[2].consensus.catch_up_with_latest().await.unwrap();
     assert!(nodes[2].goal("spec").is_some());
@@ -396,13 +396,13 @@ async fn a_partitioned_follower_reports_no_quorum_and_returns_without_an_electio
     sleep(Duration::from_secs(30)).await;
     net.heal();
     sleep(Duration::from_secs(5)).await;
-    assert!(leader.leads(), "who comes back takes the lead from nobody");
+    assert!(leader.leads(), "a returning follower does not unseat the leader");
     assert_eq!(follower.goal("spec"), Some(Text::Within("text".into())));
     agree(&nodes).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_refuses_at_once_is_not_asked_without_a_pause() {
+async fn retries_to_a_refusing_peer_back_off() {
     let net = Net::default();
     let nodes = net.three().await;
     let (leading, others): (Vec<&Node>, Vec<&Node>) = nodes.iter().partition(|node| node.leads());
@@ -436,7 +436,7 @@ async fn a_leader_that_is_cut_off_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_may_not_lead_is_replaced_though_all_ask_it_for_the_latest() {
+async fn an_ineligible_leader_is_replaced_despite_constant_linearizable_reads() {
     let net = Net::default();
     let nodes = net.three().await;
     let unfit = nodes.iter().find(|node| node.leads()).unwrap().id;
@@ -457,7 +457,7 @@ async fn a_leader_that_may_not_lead_is_replaced_though_all_ask_it_for_the_latest
 
 /// The leader's log is the longest, so no other node can be elected.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_was_left_alone_leads_again_once_somebody_comes_back() {
+async fn a_leader_without_a_quorum_resumes_when_one_follower_returns() {
     let net = Net::default();
     let (leader, others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
     let mut engines = Vec::new();

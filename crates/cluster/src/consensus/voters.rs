@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn one_votes_until_there_are_three() {
+    fn there_is_one_voter_until_the_cluster_has_three_nodes() {
         assert_eq!(table(&["eu"], &[1]).next_change(), None);
         assert_eq!(table(&["eu", "us"], &[1]).next_change(), None);
         assert_eq!(table(&["eu", "us", "ap"], &[1]).next_change(), set_voters(&[1, 2, 3]));
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn they_are_in_three_regions_where_there_are_three() {
+    fn voters_are_spread_over_as_many_regions_as_possible() {
         assert_eq!(table(&["eu", "eu", "eu", "us", "ap"], &[1]).next_change(), set_voters(&[1, 4, 5]));
         assert_eq!(table(&["eu", "eu", "eu", "us"], &[1, 2, 3]).next_change(), set_voters(&[1, 2, 4]));
         assert_eq!(table(&["eu", "eu", "eu"], &[1]).next_change(), set_voters(&[1, 2, 3]));
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_lost_its_disk_votes_by_its_new_seat_alone() {
+    fn a_node_that_lost_its_disk_votes_only_with_its_new_seat() {
         let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
         table.seats.insert(SeatId::new(9), NodeId::new(2));
         table.caught_up.insert(SeatId::new(9));
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn three_go_on_voting_while_a_lost_disk_is_replaced() {
+    fn voters_are_unchanged_until_the_replacement_seat_has_caught_up() {
         let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
         table.seats.insert(SeatId::new(9), NodeId::new(2));
         table.reported.insert(NodeId::new(2), Some(SeatId::new(9)));

@@ -200,7 +200,7 @@ mod tests {
     proptest! {
         /// A settled node changes its id only for a settled member that it knows.
         #[test]
-        fn a_cluster_is_never_taken_over(caller in claims(), called in claims(), is_open in any::<bool>()) {
+        fn a_settled_cluster_id_wins_over_a_new_one_and_two_settled_ids_do_not_merge(caller in claims(), called in claims(), is_open in any::<bool>()) {
             let ids = [Some(caller.join(called)), common(caller, called, is_open)];
             for id in ids.into_iter().flatten() {
                 prop_assert!(id == called.id || id == caller.id);
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_claim_is_refused() {
+    fn a_malformed_claim_is_refused_and_extra_fields_are_ignored() {
         for text in ["", "00000000000000ff", "00000000000000ff friend", "ff new", "00000000000000FF new"] {
             assert_eq!(text.parse::<Claim>(), Err(MalformedClaim), "{text}");
         }

@@ -461,7 +461,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn rosters_come_to_the_same_in_any_order(one in entries(), two in entries(), three in entries()) {
+        fn roster_merges_are_order_independent_and_idempotent(one in entries(), two in entries(), three in entries()) {
             let expected = merged(&[&one, &two, &three]);
             prop_assert_eq!(&merged(&[&three, &one, &two]), &expected);
             prop_assert_eq!(&merged(&[&two, &two, &three, &one]), &expected);
@@ -469,14 +469,14 @@ mod tests {
     }
 
     #[test]
-    fn who_is_gone_stays_gone() {
+    fn a_departed_member_is_not_revived_by_a_newer_generation() {
         let roster = Roster::new(member(1, 1), Vec::new());
         let entry = |generation, gone| RosterEntry { member: member(2, generation), gone };
         assert_eq!(roster.merge([entry(1, true)]), Merged::Changed);
         assert_eq!(roster.merge([entry(9, false)]), Merged::Changed);
         assert_eq!(roster.admits(NodeId::new(2)), Err(HelloRefusal::Gone));
         assert_eq!(roster.merge([entry(9, false), RosterEntry { member: member(1, 7), gone: true }]), Merged::Same);
-        assert_eq!(roster.here().generation, 1, "nobody else speaks for this node");
+        assert_eq!(roster.here().generation, 1, "peers cannot change this node's entry");
     }
 
     fn entry(node: u64, gone: bool) -> RosterEntry {
@@ -488,9 +488,9 @@ mod tests {
     }
 
     #[test]
-    fn who_is_gone_counts_until_all_others_were_compared_with() {
+    fn a_departed_member_counts_for_staleness_until_all_peers_are_reconciled() {
         let roster = Roster::new(member(1, 1), vec![entry(2, false), entry(3, false), entry(4, false)]);
-        assert!(roster.finish_departures() && counts_for_staleness(&roster, 2), "nobody is gone");
+        assert!(roster.finish_departures() && counts_for_staleness(&roster, 2), "no member has left");
         roster.merge([entry(2, true)]);
         assert!(!roster.finish_departures() && counts_for_staleness(&roster, 2));
         roster.set_reconciled(NodeId::new(3), 1);
@@ -501,7 +501,7 @@ mod tests {
 
     /// What node 2 had is at 3, and then at 4, which was compared with in between.
     #[test]
-    fn who_is_gone_counts_while_another_one_goes() {
+    fn a_second_departure_restarts_the_reconciliation_for_the_first() {
         let roster = Roster::new(member(1, 1), vec![entry(2, false), entry(3, false), entry(4, false)]);
         roster.merge([entry(2, true)]);
         roster.set_reconciled(NodeId::new(4), 1);
@@ -514,11 +514,11 @@ mod tests {
         roster.set_reconciled(NodeId::new(4), 2);
         assert!(roster.finish_departures() && !counts_for_staleness(&roster, 2) && !counts_for_staleness(&roster, 3));
         roster.merge([entry(4, true)]);
-        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 4), "nobody else can have anything");
+        assert!(roster.finish_departures() && !counts_for_staleness(&roster, 4), "no peer is left to reconcile with");
     }
 
     #[test]
-    fn who_was_gone_before_the_start_counts_until_all_others_were_compared_with() {
+    fn a_departure_loaded_at_startup_counts_until_all_peers_are_reconciled() {
         let roster = Roster::new(member(1, 1), vec![entry(2, true), entry(3, false)]);
         assert!(!roster.finish_departures() && counts_for_staleness(&roster, 2));
         assert_eq!(roster.to_reconcile().0, 1);
@@ -549,6 +549,6 @@ mod tests {
         roster.merge([RosterEntry { member: member(9_000, 1), gone: false }]);
         assert_eq!(roster.entries().len(), ROSTER_MAX);
         let known = |node| roster.peer(NodeId::new(node), |_| ()).is_some();
-        assert!(known(9_000) && !known(2), "who is gone makes room");
+        assert!(known(9_000) && !known(2), "a departed member is evicted to make room");
     }
 }

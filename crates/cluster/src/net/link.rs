@@ -463,7 +463,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_host_is_what_a_certificate_names() {
+    fn the_certificate_host_is_the_address_without_port_and_brackets() {
         assert_eq!(host_of("node-1.example:7172"), "node-1.example");
         assert_eq!(host_of("10.0.0.1:7172"), "10.0.0.1");
         assert_eq!(host_of("[::1]:7172"), "::1");

@@ -69,13 +69,13 @@ mod tests {
     }
 
     proptest! {
-        /// Wherever a fact is stamped it reaches everybody, and crosses into each region once.
+        /// A fact from any origin reaches every node, and crosses into each region once.
         #[test]
-        fn a_fact_reaches_all_and_crosses_into_each_region_once(nodes in regions(), origin in any::<prop::sample::Index>()) {
+        fn a_fact_reaches_all_nodes_and_crosses_into_each_region_once(nodes in regions(), origin in any::<prop::sample::Index>()) {
             let origin = origin.index(nodes.len());
             let stamper = nodes[origin].0;
             let plans: Vec<Plan> = (0..nodes.len()).map(|at| plan_of(at, &nodes)).collect();
-            // In the end everybody has it, and each feed tells it to whoever wants it of that feed.
+            // Each feed delivers the fact to the followers that subscribe to its origin, until every node has it.
             let mut has = BTreeSet::from([origin]);
             let mut crossings = Vec::new();
             while has.len() < nodes.len() {
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_alive_has_stamped_is_passed_on_within_a_region() {
+    fn facts_from_a_departed_origin_are_relayed_within_a_region() {
         let region = Region::parse("eu").unwrap();
         let [one, two, gone] = [1, 2, 3].map(NodeId::new);
         let wanted = &plan(one, &region, &[(two, region.clone())])[&two];

@@ -433,7 +433,7 @@ mod tests {
 
     /// Pages share commits and syncs, so all must be queued at once. Their results come in order.
     #[tokio::test(start_paused = true)]
-    async fn all_pages_are_at_the_writer_at_once() {
+    async fn pages_are_queued_at_the_writer_concurrently_and_complete_in_order() {
         let (go_on, may_go_on) = oneshot::channel::<()>();
         let first = page(1, async { may_go_on.await.expect("the third is there") });
         let third = page(3, async { go_on.send(()).expect("the first waits for it") });

@@ -1,4 +1,4 @@
-//! How old what is read may be, and what is not known for sure: nobody is told otherwise.
+//! Staleness of reads: a node never reports fresher or more complete data than it has.
 
 use super::*;
 use crate::status::NodeState;
@@ -17,7 +17,7 @@ async fn cut_off(net: &Net) -> (Vec<Member>, Instant) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_read_gets_older_however_the_clock_is_set() {
+async fn staleness_keeps_growing_when_the_wall_clock_is_stepped() {
     let net = Net::default();
     let (members, cut) = cut_off(&net).await;
     let age = || members[1].cluster.freshness().staleness.unwrap();
@@ -30,7 +30,7 @@ async fn what_is_read_gets_older_however_the_clock_is_set() {
     members[1].ahead(3_600_000);
     assert!(age() >= Duration::from_secs(3_600), "{:?}", age());
     tokio::time::sleep(Duration::from_millis(600)).await;
-    assert!(members[1].projections.fence().is_none(), "what was compared before it slept judges nothing");
+    assert!(members[1].projections.fence().is_none(), "clock samples from before the suspend are ignored");
     for member in members {
         member.stop().await;
     }
@@ -38,7 +38,7 @@ async fn what_is_read_gets_older_however_the_clock_is_set() {
 
 /// One of two neighbours follows the node far away, and tells the other of it: by a clock that was set since it was started.
 #[tokio::test(start_paused = true)]
-async fn what_a_neighbour_tells_of_another_gets_older_though_its_clock_was_set() {
+async fn relayed_staleness_keeps_growing_when_the_clock_of_the_relay_is_set_back() {
     let told_by = async |relay: usize| {
         let net = Net::default();
         let members = net.start_all(&["eu", "eu", "us"]).await;
@@ -52,7 +52,7 @@ async fn what_a_neighbour_tells_of_another_gets_older_though_its_clock_was_set()
         while cut.elapsed() < Duration::from_secs(12) {
             let least = cut.elapsed();
             let age = members[1 - relay].cluster.freshness().staleness.unwrap();
-            assert!(age >= least, "{age:?} old, and nothing from afar for {least:?}");
+            assert!(age >= least, "staleness is {age:?}, but the remote region has been silent for {least:?}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         for member in members {
@@ -63,7 +63,7 @@ async fn what_a_neighbour_tells_of_another_gets_older_though_its_clock_was_set()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_has_met_nobody_knows_nothing_for_sure() {
+async fn a_node_that_has_reached_no_peer_is_catching_up_with_unknown_staleness() {
     let net = Net::default();
     let member = net.start(Spec { seeds: vec![address(1)], ..Spec::new(2, "us") }).await;
     let artifact = ArtifactId::parse("a").unwrap();

@@ -38,14 +38,14 @@ async fn with_copy(net: &Net) -> (Member, Member, Spec) {
     (one, original, copy)
 }
 
-/// Nobody would follow the copy or ask it as long as the original is there.
+/// While the original is up, no peer would follow the clone or send it requests.
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_does_not_meet_its_original_is_turned_away() {
+async fn a_clone_is_refused_by_peers_that_are_connected_to_the_original() {
     let net = Net::default();
     let (one, original, copy) = with_copy(&net).await;
     let copy = net.start(copy).await;
     until("both are fenced", || is_fenced(&original) && is_fenced(&copy)).await;
-    assert!(!is_connected(&copy, 1), "who is connected to the original does not follow the copy too");
+    assert!(!is_connected(&copy, 1), "a peer of the original does not also follow the clone");
     let trouble =
         "it refused the connection: another node has this node's id: one data directory is a copy of the other";
     until("it says why", || copy.cluster.members()[0].trouble.as_deref() == Some(trouble)).await;
@@ -94,9 +94,9 @@ async fn a_node_that_shares_its_id_stops_leaving() {
     }
 }
 
-/// Whoever is connected to the copy calls it, and does not hear of it that the original is back.
+/// A peer that is connected to the clone dials the clone, and does not learn from it that the original is back.
 #[tokio::test(start_paused = true)]
-async fn an_original_that_a_copy_took_the_place_of_is_turned_away() {
+async fn an_original_that_was_replaced_by_its_clone_is_fenced() {
     let net = Net::default();
     let (one, original, copy) = with_copy(&net).await;
     net.hang(&original.address);
@@ -112,9 +112,9 @@ async fn an_original_that_a_copy_took_the_place_of_is_turned_away() {
     }
 }
 
-/// The one before it answers nobody any more, though its peer is still connected to it for all that peer knows.
+/// The old process no longer responds, but its peer still considers the connection alive.
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_started_again_is_no_copy_of_itself() {
+async fn a_restarted_node_is_not_mistaken_for_a_clone() {
     let net = Net::default();
     let engine = Memory::new();
     let one = net.start(Spec::new(1, "eu")).await;
@@ -131,7 +131,7 @@ async fn a_node_that_is_started_again_is_no_copy_of_itself() {
     again.post("a", "t").await;
     let members = [one, again];
     converged(&members, 1).await;
-    assert!(began.elapsed() < Duration::from_secs(8), "nobody waits until the old connection is given up");
+    assert!(began.elapsed() < Duration::from_secs(8), "the peer does not wait for the old connection to time out");
     assert_eq!(members[1].projections.fence(), None);
     for member in members {
         member.stop().await;

@@ -1,4 +1,4 @@
-//! Who talks to whom.
+//! Membership: which nodes connect to each other.
 
 use plimsoll_domain::projection::reconcile::{Question, Range};
 use plimsoll_store::error::{Fence, WriteError};
@@ -9,7 +9,7 @@ use crate::members::leaving::LeaveError;
 use crate::net::link::LinkError;
 use crate::status::NodeState;
 
-/// What is wrong with the only peer, or with the peer of a number.
+/// Whether `member` is connected to the peer with this number.
 pub(crate) fn is_connected(member: &Member, number: u64) -> bool {
     let members = member.cluster.members();
     members.iter().any(|other| other.member.node == NodeId::new(number) && other.is_connected)
@@ -26,7 +26,7 @@ pub(crate) async fn met(members: &[Member]) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_of_two_clusters_part() {
+async fn nodes_with_different_cluster_names_refuse_each_other() {
     let net = Net::default();
     let one = net.start(Spec::new(1, "eu")).await;
     let other = net.start(Spec { cluster: "other", ..Spec::new(2, "eu") }).await;
@@ -75,7 +75,7 @@ async fn the_roster_outlives_a_restart_without_seeds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_has_left_is_no_member_and_comes_back_only_as_a_new_node() {
+async fn a_node_that_has_left_can_rejoin_only_with_a_new_id() {
     let net = Net::default();
     let engine = Memory::new();
     let mut members = vec![
@@ -103,7 +103,7 @@ async fn who_has_left_is_no_member_and_comes_back_only_as_a_new_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_nodes_do_not_leave_to_each_other() {
+async fn the_last_two_nodes_cannot_leave_at_the_same_time() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us"]).await;
     met(&members).await;
@@ -122,7 +122,7 @@ async fn two_nodes_do_not_leave_to_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_leaves_only_when_another_has_all_it_has() {
+async fn a_node_cannot_leave_until_a_peer_has_all_its_facts() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us"]).await;
     met(&members).await;
@@ -141,7 +141,7 @@ async fn a_node_leaves_only_when_another_has_all_it_has() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_down_can_be_forgotten() {
+async fn a_member_that_is_down_can_be_forgotten() {
     let net = Net::default();
     let engine = Memory::new();
     let members = vec![
@@ -160,7 +160,7 @@ async fn who_is_down_can_be_forgotten() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_clock_is_off_fences_itself_and_nobody_else() {
+async fn only_the_node_with_a_skewed_clock_is_fenced() {
     let net = Net::default();
     let mut members = net.start_all(&["eu", "us"]).await;
     members.push(net.start(Spec { ahead_ms: 30_000, ..Spec::new(3, "ap") }).await);
@@ -172,7 +172,7 @@ async fn a_node_whose_clock_is_off_fences_itself_and_nobody_else() {
     converged(&members, 2).await;
     members[2].cluster.set_cut(true);
     tokio::time::sleep(Duration::from_millis(1_200)).await;
-    assert_eq!(members[2].projections.fence(), Some(Fence::Clock), "whoever is alone is not judged anew");
+    assert_eq!(members[2].projections.fence(), Some(Fence::Clock), "an isolated node stays fenced");
     members[2].ahead(0);
     members[2].cluster.set_cut(false);
     until("it is let go", || members[2].projections.fence().is_none()).await;
@@ -183,7 +183,7 @@ async fn a_node_whose_clock_is_off_fences_itself_and_nobody_else() {
 
 /// Neither of two can tell whose clock is off.
 #[tokio::test(start_paused = true)]
-async fn a_fact_from_the_future_is_told_as_one() {
+async fn a_fact_from_the_future_is_reported_in_the_status_of_its_member() {
     let net = Net::default();
     let one = net.start(Spec::new(1, "eu")).await;
     let ahead = net.start(Spec { ahead_ms: 30_000, ..Spec::new(2, "us") }).await;
@@ -197,7 +197,7 @@ async fn a_fact_from_the_future_is_told_as_one() {
 
 /// Whatever the others stamp lies in its future then, and none of it is taken over.
 #[tokio::test(start_paused = true)]
-async fn a_clock_that_is_set_back_is_found_while_writes_do_not_rest() {
+async fn a_clock_set_back_is_detected_under_continuous_writes() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     met(&members).await;
@@ -224,7 +224,7 @@ async fn a_clock_that_is_set_back_is_found_while_writes_do_not_rest() {
 /// A question for which there is much time is asked on a connection that hangs. The peer is silent on it, so it is made anew;
 /// the question need not wait for its time.
 #[tokio::test(start_paused = true)]
-async fn a_question_does_not_outlive_its_connection() {
+async fn a_pending_request_fails_when_its_connection_ends() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us"]).await;
     until("they have met", || members.iter().all(|member| member.cluster.context.lifecycle.is_ready())).await;

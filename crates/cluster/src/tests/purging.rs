@@ -1,4 +1,4 @@
-//! Who purges, and with whom facts are exchanged where earlier versions have purged something.
+//! When nodes purge, and which peers exchange facts after an earlier version has purged.
 
 use plimsoll_domain::projection::{Fingerprint, Horizon};
 use plimsoll_store::engine::{Batch, Engine as _, Table};
@@ -23,7 +23,7 @@ fn spec(number: u8, engine: &Memory) -> Spec {
 
 /// New nodes have nothing that the others have purged, and may meet each other first.
 #[tokio::test(start_paused = true)]
-async fn new_nodes_take_over_what_earlier_versions_have_purged() {
+async fn new_nodes_adopt_the_purge_horizon_of_earlier_versions() {
     let (net, engine) = (Net::default(), Memory::new());
     let first = net.start(spec(1, &engine)).await;
     first.post("lives", "l-1").await;
@@ -43,9 +43,9 @@ async fn new_nodes_take_over_what_earlier_versions_have_purged() {
     }
 }
 
-/// It may have what the others have purged, with the tombstones: nobody could tell.
+/// It may hold facts that the others have purged together with their tombstones, which no node could detect.
 #[tokio::test(start_paused = true)]
-async fn a_node_with_other_facts_from_before_a_purge_exchanges_none_and_says_so() {
+async fn a_node_that_missed_a_purge_is_fenced_and_both_sides_report_it() {
     let (net, engines) = (Net::default(), [Memory::new(), Memory::new()]);
     let members = [net.start(spec(1, &engines[0])).await, net.start(spec(2, &engines[1])).await];
     members[0].post("lives", "l-1").await;
@@ -70,7 +70,7 @@ async fn a_node_with_other_facts_from_before_a_purge_exchanges_none_and_says_so(
 
 /// It would send them again and again what they have purged.
 #[tokio::test(start_paused = true)]
-async fn nobody_purges_while_a_member_has_an_older_version() {
+async fn purging_waits_while_a_member_runs_an_older_version() {
     let net = Net::default();
     let versions = Versions { newest: PURGES_ALONE - 1, ..SPOKEN };
     let old = net.start(Spec { versions, ..Spec::new(1, "eu") }).await;

@@ -1,4 +1,4 @@
-//! Who is let in, who is not, and who is heard.
+//! Admission to a cluster, and members that cannot be reached.
 
 use plimsoll_domain::id::{ClusterId, NodeId, Region};
 use plimsoll_wire::peer::Frames;
@@ -40,7 +40,7 @@ fn dead(count: usize) -> Vec<RosterEntry> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_gets_the_address_of_another_clusters_is_not_taken_in() {
+async fn a_node_of_another_cluster_at_a_reused_address_is_not_admitted() {
     let net = Net::default();
     let mut production = net.start_all(&["eu", "us", "ap"]).await;
     ready(&production).await;
@@ -75,7 +75,7 @@ async fn alone(net: &Net, engine: &Memory) -> ClusterId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_with_data_of_its_own_goes_with_no_other_cluster() {
+async fn a_node_with_its_own_data_does_not_join_another_cluster() {
     let net = Net::default();
     let production = net.start_all(&["eu", "us"]).await;
     ready(&production).await;
@@ -93,7 +93,7 @@ async fn a_node_with_data_of_its_own_goes_with_no_other_cluster() {
 
 /// As a node that was tried as a member once, and has been run without `peer_listen` since.
 #[tokio::test(start_paused = true)]
-async fn data_that_came_while_a_node_was_in_no_cluster_are_its_own_too() {
+async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster() {
     let net = Net::default();
     let engine = Memory::new();
     let tried = net.start(Spec { engine: engine.clone(), seeds: Vec::new(), ..Spec::new(3, "eu") }).await;
@@ -120,7 +120,7 @@ fn kept(member: &Member) -> Kept {
 }
 
 #[tokio::test(start_paused = true)]
-async fn new_nodes_come_to_one_with_data_that_is_told_to_call_them() {
+async fn empty_nodes_adopt_the_cluster_id_of_a_seed_that_has_data() {
     let net = Net::default();
     let engine = Memory::new();
     let id = alone(&net, &engine).await;
@@ -136,7 +136,7 @@ async fn new_nodes_come_to_one_with_data_that_is_told_to_call_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_are_told_of_each_other_come_to_one_cluster() {
+async fn new_nodes_that_seed_each_other_agree_on_one_cluster_id() {
     let net = Net::default();
     let mut members = Vec::new();
     // Each is told of all others, and none of them was there before.
@@ -150,7 +150,7 @@ async fn nodes_that_are_told_of_each_other_come_to_one_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_dead_make_room_in_a_full_roster() {
+async fn dead_members_are_evicted_from_a_full_roster() {
     let net = Net::default();
     let first = net.start(Spec { legacy: dead(ROSTER_MAX - 1), ..Spec::new(1, "eu") }).await;
     until("it is ready", || first.cluster.state() == NodeState::Ready).await;
@@ -167,7 +167,7 @@ async fn the_dead_make_room_in_a_full_roster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_nobody_reaches_is_heard_all_the_same() {
+async fn a_member_that_accepts_no_inbound_connections_still_replicates() {
     let net = Net::default();
     let mut members = net.start_all(&["eu", "eu"]).await;
     ready(&members).await;
@@ -189,7 +189,7 @@ async fn a_member_that_nobody_reaches_is_heard_all_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_says_so_while_nobody_takes_what_it_accepts() {
+async fn a_node_reports_writes_that_no_peer_has_acknowledged() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us"]).await;
     ready(&members).await;

@@ -7,7 +7,7 @@ use super::*;
 use crate::status::NodeState;
 
 #[tokio::test(start_paused = true)]
-async fn what_is_posted_anywhere_is_everywhere() {
+async fn a_write_at_any_node_replicates_to_all_nodes_once() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     for (at, member) in members.iter().enumerate() {
@@ -54,7 +54,7 @@ async fn a_fact_crosses_into_a_region_once() {
     }
 }
 
-/// What one of a region took from afar for all of it, another takes when that one is gone.
+/// When the node that relays remote facts into a region dies, another node of the region takes over.
 #[tokio::test(start_paused = true)]
 async fn when_a_relay_dies_another_takes_its_place() {
     let net = Net::default();
@@ -75,7 +75,7 @@ async fn when_a_relay_dies_another_takes_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_written_on_both_sides_of_a_cut_is_everywhere_after_it() {
+async fn writes_on_both_sides_of_a_partition_converge_after_it_heals() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     until("all are connected", || {
@@ -98,7 +98,7 @@ async fn what_is_written_on_both_sides_of_a_cut_is_everywhere_after_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_waits_for_as_many_disks_as_are_asked_for() {
+async fn a_write_waits_for_the_requested_number_of_replicas() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     members[0].post("a", "t").await;
@@ -123,9 +123,9 @@ fn resolved(key: &str) -> RefDraft {
     RefDraft { target_repo: "acme/web".into(), idempotency_key: key.into(), resolution }
 }
 
-/// Whether a ref is known is asked of all; who cannot be asked is named.
+/// A ref is looked up at all peers, and the result names the unreachable ones.
 #[tokio::test(start_paused = true)]
-async fn what_only_another_member_knows_is_found_by_asking() {
+async fn an_unknown_ref_is_fetched_from_peers_and_silent_peers_are_named() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us"]).await;
     until("all are connected", || {

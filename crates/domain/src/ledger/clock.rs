@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_off_for_a_moment_is_not_believed() {
+    fn a_brief_large_clock_jump_is_ignored() {
         for month in [30 * DAY as i64, -30 * DAY as i64] {
             let mut clock = LedgerClock::default();
             let shown = [(0, 0), (10, month), (13, month), (14, 0), (20, 7), (3_700, month), (3_701, 5)];
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_stays_as_it_was_set_is_believed_after_an_hour() {
+    fn a_large_clock_jump_is_accepted_after_an_hour() {
         let mut clock = LedgerClock::default();
         let week = 7 * DAY as i64;
         let shown = [(0, 0), (10, week), (3_609, week), (3_610, week), (3_611, week + 1)];
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_by_hours_is_believed_at_once() {
+    fn a_clock_jump_of_hours_is_accepted_at_once() {
         let mut clock = LedgerClock::default();
         let shown = [(0, 0), (10, 36_000), (11, -36_000)];
         assert_eq!(shown.map(|(steady, ahead)| read(&mut clock, steady, ahead)), [0, 36_000, -36_000]);

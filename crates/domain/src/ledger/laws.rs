@@ -94,7 +94,7 @@ fn present(version: u64) -> Expected {
 }
 
 #[test]
-fn a_pull_request_freezes_what_the_directive_says_then_and_once() {
+fn a_pull_request_freezes_the_current_directive_text_once() {
     let mut ledger = Ledger::default();
     ledger.done(put("spec", "first", None, Expected::Absent));
     assert_eq!(ledger.revision("spec", 1), None);
@@ -130,7 +130,7 @@ fn a_merge_is_final_and_a_closed_pull_request_may_open_again() {
 }
 
 #[test]
-fn nothing_is_overwritten_that_the_client_has_not_read() {
+fn overwriting_a_directive_needs_a_matching_precondition() {
     let mut ledger = Ledger::default();
     ledger.done(put("spec", "first", None, Expected::Unsaid));
     let moved = |present| Refusal::OtherVersion { present: Version::new(present) };
@@ -163,7 +163,7 @@ fn a_retired_directive_keeps_its_revisions_and_may_come_back() {
 }
 
 #[test]
-fn a_key_is_known_for_seven_days_and_not_for_ever() {
+fn an_idempotency_key_expires_after_seven_days() {
     let mut ledger = Ledger::default();
     let key = || CommandId::Given(IdempotencyKey::parse("retry-1").unwrap());
     let first = || put("spec", "text", None, Expected::Absent);
@@ -181,7 +181,7 @@ fn a_key_is_known_for_seven_days_and_not_for_ever() {
 
 /// Another client has changed it meanwhile: the retry of a report that had changed nothing must not change that.
 #[test]
-fn a_command_that_found_all_done_is_known_when_it_comes_again() {
+fn the_retry_of_a_no_op_command_does_not_undo_a_later_change() {
     let mut ledger = Ledger::default();
     ledger.done(put("spec", "text", Some(1), Expected::Absent));
     let key = CommandId::Given(IdempotencyKey::parse("delivery-1").unwrap());
@@ -270,7 +270,7 @@ proptest! {
 
     /// An event that was decided on stale state has no effect, and a revision never changes.
     #[test]
-    fn events_are_folded_once_and_alike(
+    fn duplicated_events_apply_once_and_replay_gives_the_same_state(
         told in prop::collection::vec((names(), wishes()), 1..60),
         repeated in prop::collection::vec(any::<prop::sample::Index>(), 0..20),
     ) {

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_is_apart() {
+    fn a_long_text_is_stored_separately() {
         let text = |length| Text::of(&"x".repeat(length).into());
         assert!(matches!(text(TEXT_WITHIN_BYTES_MAX), Text::Within(_)));
         assert!(matches!(text(TEXT_WITHIN_BYTES_MAX + 1), Text::Apart { bytes: 32_769, .. }));

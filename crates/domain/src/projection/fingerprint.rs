@@ -153,12 +153,12 @@ mod tests {
 
     /// Replicas compare it, and it is on disk: it stays.
     #[test]
-    fn the_fingerprint_of_a_known_fact_stays_what_it_is() {
+    fn the_fingerprint_of_a_known_fact_is_stable() {
         assert_eq!(of("acme", "t-1", Vec::new(), 1).to_string(), "13d2853b681bf667ac14d1ea4ea47bda");
     }
 
     #[test]
-    fn whatever_a_fact_says_is_in_its_fingerprint() {
+    fn facts_that_differ_in_tenant_id_stamp_or_refs_have_different_fingerprints() {
         let pending = RefDraft { target_repo: "r".into(), idempotency_key: "k".into(), resolution: None };
         let resolved = RefDraft { resolution: Some((1, "u".into(), "2026-04-22T18:04:11Z".into())), ..pending.clone() };
         let mut all = vec![

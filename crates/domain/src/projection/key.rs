@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_of_known_keys_stay_what_they_are() {
+    fn the_bytes_of_known_keys_are_stable() {
         let tenant = TenantId::parse("acme").unwrap();
         let hex = |key: FactKey| key.bytes().iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let transition = FactKey::of_transition(&tenant, &TransitionId::parse("t-1").unwrap());

@@ -209,7 +209,7 @@ proptest! {
 
     /// The explanation agrees with the fold, and names the conflicting transitions.
     #[test]
-    fn the_explanation_is_of_what_stands(acts in acts(), picks in picks()) {
+    fn the_explanation_agrees_with_the_fold(acts in acts(), picks in picks()) {
         let replica = Replica::of(&arrivals(&facts(&acts), &picks));
         let visible = replica.facts().filter(|fact| Some(fact.first) > replica.projection.tombstone);
         let explanation = explain(visible.clone());
@@ -260,7 +260,7 @@ proptest! {
     }
 
     #[test]
-    fn a_merge_says_what_it_did(acts in acts(), picks in picks()) {
+    fn the_merge_outcome_matches_the_change_of_state(acts in acts(), picks in picks()) {
         let mut replica = Replica::default();
         for fact in arrivals(&facts(&acts), &picks) {
             let before = replica.clone();
@@ -346,7 +346,7 @@ proptest! {
 
     /// Where legion's rule is defined: no exact ties of `updated_at`, and each transition stamped once.
     #[test]
-    fn the_outcome_is_legions(kinds in prop::collection::vec(any::<bool>(), 1..12), picks in picks()) {
+    fn the_outcome_matches_the_merge_rule_of_legion(kinds in prop::collection::vec(any::<bool>(), 1..12), picks in picks()) {
         let facts: Vec<Fact> = kinds
             .iter()
             .enumerate()
@@ -390,7 +390,7 @@ fn a_late_older_fact_changes_the_token_and_not_its_stamp() {
 
 /// The bytes that go into a digest are part of the contract: two versions in one cluster have to agree on them.
 #[test]
-fn the_digest_of_a_known_state_stays_what_it_is() {
+fn the_digest_of_a_known_state_is_stable() {
     let act = |id, refs| Act::Transition { id, variant: 0, refs };
     let replica = Replica::of(&facts(&[act(0, vec![(0, None), (1, None)]), act(1, vec![(1, Some(2))])]));
     assert_eq!(

@@ -137,7 +137,7 @@ mod laws {
             self.purged_until = until;
             let state = self.state();
             self.facts.retain(|_, fact| !state.purges(fact, until));
-            assert_eq!(self.state(), state, "nobody sees that something was purged");
+            assert_eq!(self.state(), state, "purging does not change the visible state");
         }
     }
 
@@ -262,7 +262,7 @@ mod laws {
         #![proptest_config(ProptestConfig { cases: 500, ..ProptestConfig::default() })]
 
         #[test]
-        fn whoever_purges_shows_the_same_as_whoever_keeps_everything(steps in steps()) {
+        fn a_purging_replica_shows_the_same_state_as_one_that_never_purges(steps in steps()) {
             let mut world = World::new(false);
             steps.iter().for_each(|step| world.take(step));
             world.settle();
@@ -272,7 +272,7 @@ mod laws {
         }
 
         #[test]
-        fn replicas_hold_the_same_in_the_end_however_long_they_were_apart(steps in steps()) {
+        fn purging_replicas_converge_after_a_partition_of_any_length(steps in steps()) {
             let mut world = World::new(true);
             steps.iter().for_each(|step| world.take(step));
             world.settle();

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_else_is() {
+    fn malformed_tokens_are_refused() {
         for text in ["", "x", &EXAMPLE[1..], &EXAMPLE.replace('/', "-"), &EXAMPLE.to_uppercase(), &"é".repeat(35)] {
             assert_eq!(Token::parse(text), Err(NotAToken), "{text}");
         }

@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_with_control_characters_is_kept_and_not_taken() {
+    fn control_characters_are_refused_in_a_new_status_but_read_from_a_stored_one() {
         for status in ["open\nmerged", "merged\0", "\u{7f}", "\u{85}"] {
             let told = Submission::parse(Draft { status: status.into(), ..draft() }).unwrap_err();
             assert!(told.to_string().starts_with("status must not contain control characters"), "{told}");
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_refs_is_no_content() {
+    fn the_order_of_refs_does_not_affect_equality() {
         let parse = |refs| Submission::parse(Draft { produced_refs: refs, ..draft() }).unwrap().transition;
         assert_eq!(
             parse(vec![pending("b"), resolved("a", 1), pending("a")]),

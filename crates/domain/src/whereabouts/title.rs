@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_numbers_that_forges_write_count() {
+    fn pull_request_numbers_are_read_only_from_the_title_formats_of_forges() {
         for (title, numbers) in [
             ("Log in (#7)", &[7][..]),
             ("Log in (!7)", &[7]),

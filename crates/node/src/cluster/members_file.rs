@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn word_of_the_members_is_taken_once() {
+    fn the_members_file_is_read_until_removed_and_refused_if_malformed() {
         let parent = tempfile::tempdir().unwrap();
         assert_eq!(read(parent.path()).unwrap(), []);
         let member = Member {

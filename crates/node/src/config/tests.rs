@@ -16,7 +16,7 @@ fn load(file: &str, variables: &[(&str, &str)], flags: &[(&'static str, &str)]) 
 const TOKEN: (&str, &str) = ("PLIMSOLL_TOKENS", "default:0123456789abcdef");
 
 #[test]
-fn a_token_is_all_that_must_be_said() {
+fn a_token_is_the_only_required_setting() {
     let config = load("", &[TOKEN], &[]).unwrap();
     assert_eq!(config.data_dir, PathBuf::from("plimsoll-data"));
     assert_eq!(config.listen.to_string(), "127.0.0.1:7171");
@@ -35,7 +35,7 @@ fn a_token_is_all_that_must_be_said() {
 }
 
 #[test]
-fn the_cache_is_what_suits_the_engine_unless_it_is_said() {
+fn the_cache_size_defaults_by_engine_unless_it_is_set() {
     let cache = |flags: &[(&'static str, &str)]| load("", &[TOKEN], flags).unwrap().engine_cache_bytes();
     assert_eq!(cache(&[("engine", "redb")]), 16 << 20);
     assert_eq!(cache(&[("engine", "sled")]), 4 << 20);
@@ -57,13 +57,13 @@ fn a_flag_beats_a_variable_beats_the_file_beats_the_default() {
 }
 
 #[test]
-fn an_empty_variable_says_nothing() {
+fn an_empty_variable_counts_as_unset() {
     let config = load("listen = \"[::1]:80\"", &[TOKEN, ("PLIMSOLL_LISTEN", "")], &[]).unwrap();
     assert_eq!(config.listen.to_string(), "[::1]:80");
 }
 
 #[test]
-fn every_setting_has_a_default_that_keeps_its_rule_or_none() {
+fn every_default_is_valid_for_its_setting() {
     let mut config = Config::defaults();
     for setting in SETTINGS {
         assert!(setting.meaning.ends_with('.'), "{}", setting.key);
@@ -105,7 +105,7 @@ fn an_error_names_the_setting_its_place_and_the_rule() {
 }
 
 #[test]
-fn without_tokens_a_node_can_at_most_be_read() {
+fn a_node_without_tokens_needs_anonymous_reads_enabled() {
     assert!(load("", &[], &[]).unwrap_err().contains("PLIMSOLL_TOKENS=default:<secret>"));
     for (text, tenant) in [("true", "default"), ("\"a\"", "a")] {
         let everything = load(&format!("anon_read = {text}"), &[], &[]).unwrap().node_options();
@@ -118,7 +118,7 @@ fn without_tokens_a_node_can_at_most_be_read() {
 }
 
 #[test]
-fn reads_without_a_token_are_of_a_tenant_that_is_clear() {
+fn anonymous_reads_need_an_unambiguous_tenant() {
     let anonymous = |tokens: &str, read: &str| {
         let config = load("", &[("PLIMSOLL_TOKENS", tokens), ("PLIMSOLL_ANON_READ", read)], &[])?;
         Ok(config.node_options().anonymous.map(Into::into))
@@ -133,7 +133,7 @@ fn reads_without_a_token_are_of_a_tenant_that_is_clear() {
 }
 
 #[test]
-fn tokens_are_said_in_one_line_or_in_tables() {
+fn tokens_can_be_given_as_a_string_a_list_or_tables() {
     let line = load("", &[("PLIMSOLL_TOKENS", " a:one:read+write , b:two:read,")], &[]).unwrap();
     let list = load("tokens = [\"a:one\", \"b:two:read\"]", &[], &[]).unwrap();
     let tables = "[[tokens]]\ntenant = \"a\"\nsecret = \"one\"\n[[tokens]]\ntenant = \"b\"\nsecret = \"two\"\nscopes = [\"read\"]";
@@ -171,7 +171,7 @@ fn no_error_repeats_a_secret() {
 }
 
 #[test]
-fn a_secret_that_is_no_text_is_not_repeated() {
+fn the_error_for_a_non_string_secret_does_not_echo_it() {
     for value in ["123456", "123456.5", "1979-01-23", "true", "{ a = 123456 }", "[123456]"] {
         let error = load(&format!("[[tokens]]\ntenant = \"a\"\nsecret = {value}"), &[], &[]).unwrap_err();
         assert_eq!(error, "plimsoll.toml: tokens: token 1: its secret must be a text");
@@ -224,7 +224,7 @@ fn origins_are_as_a_browser_writes_them() {
 }
 
 #[test]
-fn a_burst_is_a_second_where_nothing_is_said() {
+fn the_burst_defaults_to_one_second_of_the_rate() {
     let rate =
         |file: &str| load(file, &[TOKEN], &[]).unwrap().rate().map(|rate| (rate.per_second.get(), rate.burst.get()));
     assert_eq!(rate("rate_per_second = 10"), Some((10, 10)));
@@ -233,7 +233,7 @@ fn a_burst_is_a_second_where_nothing_is_said() {
 }
 
 #[test]
-fn what_github_is_told_and_tells_is_of_tenants() {
+fn github_settings_are_per_tenant_validated_and_redacted() {
     let file =
         "github_api = \"https://git.example/api/v3\"\ngithub_tokens = [\"a:one\", \"b:two\"]\ngithub_poll_s = 10";
     let repositories = ("PLIMSOLL_GITHUB_REPOSITORIES", "a:acme/web,b:acme/*");
@@ -257,14 +257,14 @@ fn what_github_is_told_and_tells_is_of_tenants() {
 }
 
 #[test]
-fn a_misspelt_variable_is_told() {
+fn a_misspelt_variable_is_reported() {
     let names =
         ["PATH", "PLIMSOLL_LISTEN", "PLIMSOLL_LISTN", "PLIMSOLL_URL", "PLIMSOLL_TOKENZ", "PLIMSOLL_PORT_7171_TCP"];
     assert_eq!(unknown_variables(names), ["PLIMSOLL_LISTN", "PLIMSOLL_TOKENZ"]);
 }
 
 #[test]
-fn the_retention_is_longer_than_clocks_may_be_apart() {
+fn the_retention_must_exceed_twice_the_maximum_clock_drift() {
     let error = load("retention_s = 2\nmax_drift_ms = 1000", &[TOKEN], &[]).unwrap_err();
     assert!(error.starts_with("retention_s: must be more than twice max_drift_ms"), "{error}");
     assert!(load("retention_s = 2\nmax_drift_ms = 999", &[TOKEN], &[]).is_ok());

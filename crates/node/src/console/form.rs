@@ -35,7 +35,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_link_brings_any_name_back(name in ".+", other in ".+") {
+        fn any_query_value_round_trips_through_a_link(name in ".+", other in ".+") {
             let uri: http::Uri = Url::new("/console").with("id", &name).with("page", &other).to_string().parse().unwrap();
             let form = Form::parse(uri.query().unwrap());
             prop_assert_eq!((form.get("id"), form.get("page")), (Some(&*name), Some(&*other)));

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn one_slow_rendering_does_not_slow_a_page_down_and_two_do() {
+    fn a_page_is_throttled_only_after_two_slow_renderings_in_a_row() {
         let mut last = None;
         let costs = [300, 2, 2, 300, 2, 300, 300].map(|millis| {
             let rendering = Rendering::after(last, Instant::now(), Duration::from_millis(millis), 0, "");

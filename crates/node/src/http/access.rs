@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn who_forgets_the_word_bearer_is_told() {
+    fn a_missing_bearer_scheme_gets_a_hint() {
         let access = access("a:one", None);
         let detail = |authorization: &'static str| {
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_static(authorization))]);
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_speaks_for_its_tenant_within_its_scopes() {
+    fn a_token_is_authorised_for_its_tenant_and_scopes_only() {
         let access = access("a:one,a:two:read,b:three:write,b:four:read+admin", None);
         let cases = [
             ("Bearer one", [Ok("a"), Ok("a"), Err(403)]),

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn none_has_all_of_it_and_all_of_it_comes_back() {
+    fn body_memory_is_capped_per_sender_and_in_total_and_is_released_on_drop() {
         let (memory, [a, b, c]) = (BodyMemory::default(), ["a", "b", "c"].map(|name| TenantId::parse(name).unwrap()));
         let mut first = memory.of_tenant(&a);
         first.grow_to(TENANT_BYTES_MAX - 10).unwrap();

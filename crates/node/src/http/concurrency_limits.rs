@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tenant_has_at_most_half_of_the_places() {
+    fn a_tenant_gets_at_most_half_of_the_permits() {
         let bound = ConcurrencyLimit::new("things", 5);
         let kind = |name: &str| bound.acquire_for(&tenant(name)).err().map(|error| error.kind());
         let mut places = vec![bound.acquire_for(&tenant("a")).unwrap(), bound.acquire_for(&tenant("a")).unwrap()];
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_without_a_token_leave_the_tenant_its_places() {
+    fn anonymous_readers_do_not_use_up_the_permits_of_the_tenant() {
         let bound = ConcurrencyLimit::new("things", 4);
         let anonymous = Caller { tenant: tenant("a"), has_token: false };
         let places: Vec<Permit> = std::iter::from_fn(|| bound.acquire_as(&anonymous).ok()).collect();

@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_from_the_future_is_named_as_its_field_is() {
+    fn the_error_for_a_future_token_names_the_committed_version_field() {
         let drift = DriftExceeded { ahead: Duration::from_secs(9), drift_max: Duration::from_millis(500) };
         let problem = ApiError::from(WriteError::FromTheFuture(drift)).problem;
         assert!(problem.detail.starts_with("committed_version is "), "{problem:?}");
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_was_refused_is_told_from_one_that_may_be_kept() {
+    fn a_refused_write_is_distinguished_from_one_with_an_unknown_outcome() {
         assert_eq!(ApiError::from(WriteError::DiskFull { reserve_bytes: 1 }).kind(), Kind::DiskFull);
         let refused = ApiError::from(WriteError::Unavailable(StoreFailure::DiskFull));
         assert_eq!(refused.kind(), Kind::DiskFull);

@@ -154,7 +154,7 @@ mod tests {
     use crate::http::extract::Query;
 
     #[test]
-    fn a_page_is_of_one_list() {
+    fn a_page_token_is_valid_only_for_its_own_list() {
         for name in ["", "a", "grüße/x"] {
             let page = encode(List::Projections, name);
             assert!(page.bytes().all(|byte| byte.is_ascii_alphanumeric()), "{page}");

@@ -171,7 +171,7 @@ mod tests {
 
     /// A commit that fails on a full disk is told before a look at what is missing here.
     #[test]
-    fn a_node_that_lacks_facts_gets_no_reads_whatever_else_it_lacks() {
+    fn not_ready_takes_precedence_over_other_readiness_problems() {
         let both = [Kind::DiskFull, Kind::NotReady];
         assert_eq!(decisive(both), Some(Kind::NotReady));
         assert_eq!(decisive([Kind::DiskFull, Kind::UnderReplicated]), Some(Kind::DiskFull));

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_tenant_has_a_burst_then_its_rate() {
+    async fn a_tenant_gets_its_burst_and_is_then_limited_to_its_rate() {
         let limits = limits(2, 4);
         for _ in 0..4 {
             assert_eq!(wait(&limits, "a"), None);
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn much_is_taken_in_slices_at_the_rate() {
+    async fn a_large_request_is_granted_in_slices_at_the_rate() {
         let limits = limits(2, 10);
         let began = Instant::now();
         let mut left = 50;
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_asks_for_one_does_not_keep_off_who_asks_for_much() {
+    async fn small_requests_do_not_starve_a_large_one() {
         let limits = limits(2, 10);
         assert_eq!(take_some(&limits, 8).await.unwrap(), 8);
         let mut taken = 0;
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_takes_too_long_is_refused() {
+    async fn a_request_that_would_wait_too_long_is_refused_at_once() {
         let limits = limits(1, 1);
         let patience = Duration::from_millis(500);
         assert_eq!(wait(&limits, "a"), None);

@@ -76,7 +76,7 @@ async fn ask_of(api: &Api, method: &str, path: &str, headers: &[(&str, &str)]) -
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_a_problem() {
+async fn an_unknown_route_or_method_gets_a_problem_document() {
     let answer = ask("GET", "/nowhere", &[]).await;
     assert_eq!((answer.status, answer.kind()), (StatusCode::NOT_FOUND, Some(Kind::NoSuchRoute)));
     let answer = ask("DELETE", "/healthz", &[]).await;
@@ -86,7 +86,7 @@ async fn what_is_not_there_is_a_problem() {
 
 /// A node alone is never behind; one of a cluster is tried with others, in processes of their own.
 #[tokio::test]
-async fn reads_tell_how_old_they_may_be() {
+async fn only_reads_carry_the_staleness_header() {
     for (method, path, expected) in [
         ("GET", "/projections/a/cursor", "0"),
         ("GET", "/projections", "0"),
@@ -128,7 +128,7 @@ async fn a_request_keeps_its_id_or_is_given_one() {
 }
 
 #[tokio::test]
-async fn pages_of_other_origins_are_let_in_where_configured() {
+async fn cors_allows_only_the_configured_origins() {
     let preflight = [
         ("origin", "https://a.example"),
         ("access-control-request-method", "POST"),
@@ -173,7 +173,7 @@ async fn probes_need_no_token() {
 }
 
 #[tokio::test]
-async fn waits_are_counted_apart() {
+async fn long_polls_are_counted_separately_from_timed_requests() {
     let (api, ..) = test_api(&CorsOrigins::None, Arc::default());
     let headers = [("authorization", "Bearer secret"), ("prefer", "wait=0")];
     for (headers, count, timed) in [(&headers[..], 1, 0), (&headers[..1], 2, 2)] {
@@ -319,7 +319,7 @@ async fn a_head_that_does_not_come_ends_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_of_a_connection_that_was_idle_is_answered() {
+async fn a_long_request_on_a_previously_idle_connection_is_answered() {
     let running = run(8);
     let mut connection = running.connection().await;
     send(&mut connection, "GET /healthz HTTP/1.1\r\nhost: a\r\n\r\n").await;
@@ -336,7 +336,7 @@ async fn a_wait_of_a_connection_that_was_idle_is_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_the_bound_there_is_room_for_probes_alone() {
+async fn above_the_connection_limit_only_probes_are_served() {
     let running = run(1);
     let mut first = running.connection().await;
     send(&mut first, HELD).await;
@@ -372,7 +372,7 @@ async fn beyond_the_bound_there_is_room_for_probes_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_sends_no_more_gets_its_answer() {
+async fn a_half_closed_connection_gets_its_response() {
     let running = run(8);
     let mut connection = running.connection().await;
     send(&mut connection, HELD).await;
@@ -392,7 +392,7 @@ async fn a_client_that_sends_no_more_gets_its_answer() {
 
 /// The HTTP library sees the end of the stream while the last piece of the body is on its way to the handler.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_sends_no_more_after_a_body_gets_its_answer() {
+async fn a_connection_half_closed_after_a_body_gets_its_response() {
     let running = run(8);
     for padding in [0, 100, 5_000, 20_000, 60_000] {
         let mut connection = running.connection().await;
@@ -406,7 +406,7 @@ async fn a_client_that_sends_no_more_after_a_body_gets_its_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_sends_no_more_gets_a_long_answer_as_slowly_as_it_reads() {
+async fn a_half_closed_connection_can_read_a_long_response_slowly() {
     let running = run(8);
     let mut connection = running.connection().await;
     send(&mut connection, "GET /openapi.json HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
@@ -419,7 +419,7 @@ async fn a_client_that_sends_no_more_gets_a_long_answer_as_slowly_as_it_reads() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_goes_in_the_midst_of_a_request_is_not_waited_for() {
+async fn a_connection_closed_in_mid_request_is_dropped_at_once() {
     let running = run(8);
     let mut connection = running.connection().await;
     let head = "POST /projections/cursors HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n";

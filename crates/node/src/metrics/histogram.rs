@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_ascend_and_are_told_in_seconds() {
+    fn bucket_bounds_ascend_and_are_labelled_in_seconds() {
         assert!(BOUNDS.is_sorted_by(|(a, _), (b, _)| a < b));
         for (bound, text) in BOUNDS {
             assert_eq!(text.parse(), Ok(bound.as_secs_f64()));

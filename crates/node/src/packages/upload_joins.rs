@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_one_client_did_not_wait_for_another_one_finds() {
+    async fn a_join_outlives_its_cancelled_request_and_the_next_request_gets_the_result() {
         let (joins, begun) = (UploadJoins::default(), Arc::new(AtomicUsize::new(0)));
         let name = (TenantId::parse("acme").unwrap(), UploadId::new(1), 1);
         let blob = Blob { digest: Digest::of(b"x"), sha256: Sha256::new([1; 32]), size: 1 };

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_request_that_came_last_has_the_turn() {
+    async fn the_latest_request_takes_over_the_upload_lease() {
         let (leases, tenant) = (UploadLeases::default(), TenantId::parse("acme").unwrap());
         let [one, other] = [1, 2].map(UploadId::new);
         let (mut first, mut beside) = (leases.acquire(&tenant, one), leases.acquire(&tenant, other));

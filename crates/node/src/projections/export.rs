@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_export_is_in_the_order_of_stamps_without_what_was_retired() {
+    async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
         let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
         let (projections, writer) =
             Projections::open(Arc::new(Memory::new()), fresh, &Options::unlimited(Arc::new(system_time))).unwrap();
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn where_there_is_no_store_nothing_is_made() {
+    async fn exporting_a_missing_store_fails_and_creates_nothing() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("none");
         assert!(matches!(export(&path, None, &path).await, Err(ExportError::NoStore { .. })));

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_is_noticed_and_an_end_is_not() {
+    async fn a_task_panic_is_detected_among_finished_and_running_tasks() {
         let mut background = Background::default();
         background.spawn(async {});
         background.spawn(async { panic!("on purpose") });

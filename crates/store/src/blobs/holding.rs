@@ -374,7 +374,7 @@ mod tests {
     use super::super::tests::{read, store, tenant};
     use super::*;
 
-    /// As if the file had been written so many seconds after 1970.
+    /// Sets the file's modification time to `seconds` after the Unix epoch.
     fn age(blobs: &Blobs, digest: &Digest, seconds: i64) {
         let then = Timespec { tv_sec: seconds, tv_nsec: 0 };
         let file = File::open(blobs.path_of(&tenant("acme"), digest)).unwrap();
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_were_promised_are_not_given_up_soon() {
+    fn a_recently_stored_or_promised_blob_is_not_given_up() {
         let folder = tempfile::tempdir().unwrap();
         let blobs = Blobs::open(folder.path()).unwrap();
         let blob = store(&blobs, &[b"abc"]);
@@ -392,14 +392,14 @@ mod tests {
         assert!(blobs.promise(&acme, &blob.digest, 3).unwrap());
         assert!(!blobs.give_up(&acme, &blob.digest, before).unwrap());
         let due = Due { checked_before: before, strays_before: UnixNanos::new(0) };
-        assert_eq!(blobs.due(due, 10).unwrap().len(), 1, "nobody has read them for that");
+        assert_eq!(blobs.due(due, 10).unwrap().len(), 1, "a promise does not count as a check of the bytes");
         age(&blobs, &blob.digest, 1_000);
         assert!(blobs.give_up(&acme, &blob.digest, before).unwrap());
         assert!(!blobs.promise(&acme, &blob.digest, 3).unwrap());
     }
 
     #[test]
-    fn the_hashes_of_pieces_stay_where_the_bytes_are_elsewhere_and_go_with_their_file() {
+    fn piece_hashes_survive_eviction_and_are_removed_with_the_blob() {
         let folder = tempfile::tempdir().unwrap();
         let blobs = Blobs::open(folder.path()).unwrap();
         let (acme, blob) = (tenant("acme"), store(&blobs, &[&[7; 600 << 10]]));
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_are_checked_when_it_is_time_and_found_no_more_where_they_are_damaged() {
+    fn old_blobs_are_due_for_a_scrub_and_damaged_ones_are_quarantined() {
         let folder = tempfile::tempdir().unwrap();
         let blobs = Blobs::open(folder.path()).unwrap();
         let (old, new) = (store(&blobs, &[b"old"]), store(&blobs, &[b"new"]));
@@ -430,7 +430,7 @@ mod tests {
         assert_eq!((read(&blobs, "acme", &new.digest), due().len()), (None, 1));
         assert_eq!(blobs.confirm(&tenant("acme"), &old.digest, 3).unwrap(), Some(Sequence::default()));
         assert_eq!(blobs.confirm(&tenant("acme"), &new.digest, 3).unwrap(), None);
-        // What came in after the damaged bytes were read is not put aside for them.
+        // A copy that was stored after the damaged one was read is not quarantined in its place.
         store(&blobs, &[b"new"]);
         blobs.quarantine(&tenant("acme"), &new.digest, &damaged).unwrap();
         assert_eq!(blobs.damaged(), 1);

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_on_the_disk_can_be_lost() {
+    fn a_mark_reports_loss_only_for_data_that_was_certainly_synced() {
         let mark = |end| Mark { sequence: 100_000, end };
         assert!(mark(End::Open).exceeds(Some(99_999)) && mark(End::Closed).exceeds(Some(99_999)));
         assert!(!mark(End::Open).exceeds(Some(100_000)));

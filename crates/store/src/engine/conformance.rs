@@ -96,7 +96,7 @@ macro_rules! every_disk {
 every_engine!(
     puts_gets_and_removes,
     the_last_write_of_a_batch_wins,
-    an_empty_batch_is_nothing,
+    an_empty_batch_changes_nothing,
     tables_are_separate,
     scans_in_both_directions,
     honours_both_kinds_of_bounds,
@@ -112,12 +112,12 @@ every_engine!(
 );
 
 every_disk!(
-    keeps_what_was_synced,
+    synced_data_survives_reopening,
     keeps_everything_over_many_openings,
     a_killed_process_leaves_whole_batches,
-    small_commits_are_written_out_for_ever,
-    goes_on_once_it_is_opened_anew,
-    occupies_more_as_it_fills,
+    small_commits_keep_being_flushed,
+    accepts_writes_again_after_reopening,
+    disk_usage_grows_with_the_data,
     opening_twice_is_refused,
     a_missing_parent_is_an_error,
     a_file_in_the_way_is_an_error,
@@ -180,7 +180,7 @@ fn the_last_write_of_a_batch_wins(place: &EngineFolder) {
     assert_eq!(get(engine.as_ref(), Table::Head, b"c").as_deref(), Some(b"3".as_slice()));
 }
 
-fn an_empty_batch_is_nothing(place: &EngineFolder) {
+fn an_empty_batch_changes_nothing(place: &EngineFolder) {
     let engine = place.open();
     engine.commit(Batch::default()).unwrap();
     engine.sync().unwrap();
@@ -424,7 +424,7 @@ fn fjall_refuses_a_key_it_would_cut_and_goes_on() {
 }
 
 #[test]
-fn a_creation_cut_short_is_begun_again() {
+fn an_interrupted_creation_is_restarted() {
     for (kind, unfinished) in [(REDB, "store.redb.new"), (FJALL, "database.new")] {
         let place = EngineFolder::new(kind);
         drop(place.open());
@@ -461,7 +461,7 @@ fn fjall_keeps_up_with_a_writer_that_does_not_wait() {
 }
 
 #[test]
-fn a_void_range_is_told_from_a_narrow_one() {
+fn a_void_range_is_distinguished_from_a_narrow_one() {
     let range = |start, end| KeyRange { start, end };
     let key = || b"k".to_vec();
     assert!(!range(Bound::Included(key()), Bound::Included(key())).is_void());

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_is_what_a_crash_would_leave_and_a_disk_of_its_own() {
+    fn a_backup_is_an_independent_copy_of_the_synced_data() {
         let memory = Memory::new();
         put(&memory, b"key", b"1");
         memory.sync().unwrap();

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_opened_anew_once_nobody_reads_them() {
+    fn reopening_refuses_new_reads_and_then_serves_the_new_files() {
         let opening = &Reopenable::new(1);
         let held = opening.files().unwrap();
         let (tell, told) = mpsc::channel();
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_not_be_opened_is_opened_the_next_time() {
+    fn a_failed_reopen_can_be_retried() {
         let opening = Reopenable::new(1);
         assert!(matches!(opening.renew(|| Err(EngineError::DiskFull)), Err(EngineError::DiskFull)));
         assert!(opening.files().is_err());

@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn packages_are_listed_by_all_that_is_asked_for() {
+    fn a_package_listing_matches_all_requested_facets() {
         let ledger = ledger_after((1..=100).map(create)).unwrap();
         let producer = Facet::producer(&Producer::parse("ci-1").unwrap());
         let facets = [producer, Facet::metadata("branch", "b-2"), Facet::status(false)];

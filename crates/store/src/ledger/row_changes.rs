@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_changed_is_told_from_one_that_did_not() {
+    fn a_commit_changes_the_version_only_of_the_rows_it_touches() {
         let changes = RowChanges::default();
         let before = changes.as_of(b"a").unwrap();
         let other = changes.as_of(b"b").unwrap();
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_whose_commit_failed_is_never_known() {
+    fn a_row_has_no_version_after_a_failed_commit() {
         let changes = RowChanges::default();
         assert_eq!(changes.around(batch(&[b"a"]), |_| Err(())), Err(()));
         assert_eq!(changes.as_of(b"a"), None);

@@ -91,7 +91,7 @@ fn on_all(test: impl Fn(&dyn Fn() -> Arc<dyn Engine>)) {
 }
 
 #[test]
-fn what_was_written_is_there_when_it_is_opened_again() {
+fn log_vote_and_applied_state_survive_reopening() {
     on_all(|open| {
         let ballot = Ballot { term: 3, candidate: SeatId::new(7), is_elected: true };
         let seats = Seats { voters: vec![vec![SeatId::new(7)]], nodes: vec![(SeatId::new(7), NodeId::new(1))] };
@@ -146,7 +146,7 @@ fn a_page_of_events_may_end_within_an_entry() {
 }
 
 #[test]
-fn a_state_that_is_not_what_its_events_say_is_found() {
+fn verify_detects_a_state_that_differs_from_its_events() {
     let mut writer = LedgerWriter::open(Arc::new(Memory::new())).unwrap();
     let acme = tenant("acme");
     let events = decided(writer.ledger(), &[put(&acme, 1, "a", Some(7)), put(&acme, 2, "b", None)]);
@@ -160,7 +160,7 @@ fn a_state_that_is_not_what_its_events_say_is_found() {
 }
 
 #[test]
-fn a_copy_goes_on_with_all_that_it_has_under_another_name() {
+fn a_replica_keeps_all_its_events_under_a_new_ledger_id() {
     on_all(|open| {
         let mut writer = LedgerWriter::open(open()).unwrap();
         let (old, new, node) =
@@ -182,10 +182,10 @@ fn a_copy_goes_on_with_all_that_it_has_under_another_name() {
             last: Some(LogPlace { term, leader: SeatId::new(7), index }),
         };
         assert_eq!((ledger.former().unwrap(), ledger.applied().unwrap().events), (vec![former(1, 1, 2)], 2));
-        assert!(ledger.log_entries(0, 99, usize::MAX).unwrap().is_empty(), "whoever joins has to fetch the events");
+        assert!(ledger.log_entries(0, 99, usize::MAX).unwrap().is_empty(), "a joining node has to fetch the events");
         check(&ledger);
 
-        // A backup of it is put back, of which nobody else had a copy.
+        // Restore a backup of a ledger that had no other replica.
         writer.renew_seat(SeatId::new(9), LedgerId::new(3)).unwrap();
         assert_eq!(ledger.seat().unwrap(), Some(StoredSeat { ledger: LedgerId::new(3), seat: SeatId::new(9) }));
         writer.clear().unwrap();
@@ -194,7 +194,7 @@ fn a_copy_goes_on_with_all_that_it_has_under_another_name() {
     });
 }
 
-/// A seat without a log would wait for one that nobody has.
+/// A seat without a log would wait for a log that no node has.
 #[test]
 fn a_ledger_begins_with_its_first_seat_in_the_log() {
     on_all(|open| {
@@ -227,7 +227,7 @@ fn the_log_is_cut_at_both_ends() {
 }
 
 #[test]
-fn a_crash_takes_back_what_was_applied_and_the_log_brings_it_again() {
+fn applied_state_lost_in_a_crash_is_replayed_from_the_log() {
     let memory = Memory::new();
     let mut writer = LedgerWriter::open(Arc::new(memory.clone())).unwrap();
     let first = [entry(1, &Entry::Events(decided(writer.ledger(), &[put(&tenant("acme"), 1, "a", None)])))];
@@ -262,7 +262,7 @@ fn an_event_that_was_decided_on_an_older_state_has_no_effect() {
 
 /// The second event takes the number that is free again, but rests on the first one, which has no effect.
 #[test]
-fn what_follows_an_event_without_effect_has_none_either() {
+fn an_event_that_depends_on_a_void_event_is_void_too() {
     let mut writer = LedgerWriter::open(Arc::new(Memory::new())).unwrap();
     let acme = tenant("acme");
     let one = decided(writer.ledger(), &[put(&acme, 1, "one", None)]);
@@ -313,7 +313,7 @@ fn a_long_text_comes_in_parts_before_its_event() {
 }
 
 #[test]
-fn lists_go_on_where_the_page_before_them_ended() {
+fn lists_continue_after_the_previous_page() {
     let mut writer = LedgerWriter::open(Arc::new(Memory::new())).unwrap();
     let acme = tenant("acme");
     let commands: Vec<Command> = (1..=9).map(|number| put(&acme, number, "a", None)).collect();
@@ -370,7 +370,7 @@ fn open_pull_requests_are_listed_by_the_start_of_their_addresses() {
 
 /// What a new node takes over page by page, while the log goes on.
 #[test]
-fn events_are_taken_over_beside_the_log() {
+fn imported_events_are_not_applied_again_from_the_log() {
     let mut from = LedgerWriter::open(Arc::new(Memory::new())).unwrap();
     let acme = tenant("acme");
     let entries: Vec<LogEntry> = (1..=6)

@@ -195,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_read_back_as_what_they_name() {
+    fn keys_decode_to_their_components() {
         let (tenant, artifact) = (TenantId::parse("acme").unwrap(), ArtifactId::parse("a/b").unwrap());
         let stamp = Timestamp { time: UnixNanos::new(5), node: NodeId::new(u64::MAX) };
         assert_eq!(log_sequence(&log(7)), Some(7));
@@ -214,7 +214,7 @@ mod tests {
 
     /// The keys are on disk: their bytes stay.
     #[test]
-    fn the_bytes_of_known_keys_stay_what_they_are() {
+    fn the_bytes_of_known_keys_are_stable() {
         let (tenant, artifact) = (TenantId::parse("acme").unwrap(), ArtifactId::parse("spec").unwrap());
         let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let key = RefKey { target_repo: "acme/web".into(), idempotency_key: "k".into() };

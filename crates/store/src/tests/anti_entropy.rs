@@ -41,7 +41,7 @@ pub(super) fn check(store: &Fixture) {
     assert!(!counted.was_wrong());
 }
 
-/// One fetches of another what it lacks, in pages of so many bytes. Returns how many facts that were.
+/// Fetches the facts that `to` lacks from `from`, in pages of `bytes_max`. Returns the number of facts fetched.
 pub(super) async fn reconcile(to: &Projections, from: &Projections, bytes_max: usize) -> usize {
     let (own, theirs) = (range_summary(to), range_summary(from));
     let mut run = Reconciliation::start(own.root(), theirs.root());
@@ -102,7 +102,7 @@ async fn a_post_writes_no_row_for_the_count() {
 
 /// A data directory of an older version, or one that failed before its first checkpoint.
 #[tokio::test]
-async fn without_a_checkpoint_the_log_is_counted() {
+async fn without_a_checkpoint_fingerprints_are_rebuilt_from_the_log() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     for id in 0..20 {
@@ -123,12 +123,12 @@ async fn without_a_checkpoint_the_log_is_counted() {
 }
 
 #[tokio::test]
-async fn a_wrong_checkpoint_is_found_out_and_mended() {
+async fn a_wrong_checkpoint_is_detected_and_repaired() {
     mend_checkpoint_with(v1::encode_leaves(&[(0, Fingerprint { sum: 1, count: 1 })])).await;
 }
 
 #[tokio::test]
-async fn a_checkpoint_that_cannot_be_read_is_mended() {
+async fn an_unreadable_checkpoint_is_repaired() {
     mend_checkpoint_with(vec![0]).await;
 }
 
@@ -179,7 +179,7 @@ async fn a_log_that_cannot_be_read_is_counted_later() {
 
 /// Facts are told once they are durable, and fingerprints may be ahead.
 #[tokio::test]
-async fn facts_are_not_told_before_they_are_durable() {
+async fn facts_are_not_served_before_they_are_durable() {
     let (engine, gate) = durability::gated();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     store.accept(draft("a", "t-0", "x")).await;
@@ -200,7 +200,7 @@ async fn facts_are_not_told_before_they_are_durable() {
 }
 
 #[tokio::test]
-async fn pages_are_of_their_ranges_and_within_their_bytes() {
+async fn pages_respect_their_ranges_and_their_byte_limit() {
     let store = Fixture::memory();
     for id in 0..200 {
         store.accept(draft("a", &format!("t-{id}"), "x")).await;
@@ -235,7 +235,7 @@ async fn pages_are_of_their_ranges_and_within_their_bytes() {
 }
 
 #[tokio::test]
-async fn facts_that_are_missing_and_too_far_ahead_wait_alone() {
+async fn a_fact_from_the_future_is_refused_without_blocking_the_others() {
     let store = Fixture::memory();
     let facts = vec![at("t-1", START), at("t-2", START + 60_000_000_000), at("t-3", START + 1)];
     let outcomes = store.projections.absorb(facts).await.unwrap();
@@ -244,9 +244,9 @@ async fn facts_that_are_missing_and_too_far_ahead_wait_alone() {
     assert!(store.projections.absorb(Vec::new()).await.unwrap().is_empty());
 }
 
-/// Joined facts move to the end of the log under the eyes of who asks for them.
+/// Merged facts move to the end of the log while a peer requests them.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_that_move_are_told() {
+async fn facts_that_move_in_the_log_stay_visible_to_concurrent_readers() {
     let store = Arc::new(Fixture::memory());
     for id in 0..4 {
         store.accept(draft("a", &format!("t-{id}"), "x")).await;

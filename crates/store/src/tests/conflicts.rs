@@ -24,7 +24,7 @@ async fn reused(store: &Fixture, id: &str) -> Vec<Body> {
 }
 
 #[tokio::test]
-async fn whichever_content_comes_first_the_later_stamp_is_what_is_lost() {
+async fn the_later_stamp_loses_a_conflict_in_either_arrival_order() {
     for (first, second) in [(1, 2), (2, 1)] {
         let store = Fixture::memory();
         let content = |time: u64| fact("a", "t", &format!("s-{time}"), time);
@@ -38,7 +38,7 @@ async fn whichever_content_comes_first_the_later_stamp_is_what_is_lost() {
 }
 
 #[tokio::test]
-async fn an_id_on_two_artifacts_is_seen_at_both() {
+async fn an_id_reused_on_two_artifacts_is_a_conflict_on_both() {
     for (first, second) in [(1, 2), (2, 1)] {
         let store = Fixture::memory();
         let content = |time: u64| fact(&format!("a-{time}"), "t", "s", time);
@@ -52,7 +52,7 @@ async fn an_id_on_two_artifacts_is_seen_at_both() {
 }
 
 #[tokio::test]
-async fn an_artifact_keeps_so_many_and_no_more() {
+async fn stored_conflicts_per_artifact_are_bounded() {
     let store = Fixture::memory();
     for at in 0..REUSES_MAX as u64 + 4 {
         let id = format!("t-{at}");

@@ -11,7 +11,7 @@ use crate::projection::layout;
 const ENGINE: EngineOptions = EngineOptions { cache_bytes: 4 << 20 };
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_a_crash_token_and_all() {
+async fn acknowledged_writes_and_their_token_survive_a_crash() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(with_refs(draft("spec", "t-1", "in_review"), vec![pending("k")])).await;
@@ -67,9 +67,9 @@ pub(super) fn gated() -> (Arc<Hooked>, Arc<Gate>) {
     (Arc::new(Hooked { on_sync: Box::new(move || at.pass()), ..Hooked::default() }), gate)
 }
 
-/// While the disk syncs one group, the next is decided by what that one changed, and nobody is shown either.
+/// While one group syncs, the next is decided on top of its changes, and readers see neither.
 #[tokio::test]
-async fn a_group_sees_the_one_the_disk_is_still_busy_with() {
+async fn a_group_sees_the_unsynced_previous_group_and_readers_see_neither() {
     let (engine, gate) = gated();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     let durable = store.accept(draft("spec", "t-1", "draft")).await;
@@ -85,7 +85,7 @@ async fn a_group_sees_the_one_the_disk_is_still_busy_with() {
         committed(2).await;
         committed(3).await;
         let shown = store.projections.cursor(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
-        assert_eq!(shown.token, durable.token, "what is not durable is not shown");
+        assert_eq!(shown.token, durable.token, "unsynced writes are not visible");
         gate.open();
     };
     let second = async {
@@ -101,7 +101,7 @@ async fn a_group_sees_the_one_the_disk_is_still_busy_with() {
 }
 
 #[tokio::test]
-async fn every_engine_keeps_what_it_acknowledged_over_a_restart() {
+async fn every_engine_keeps_acknowledged_writes_across_a_restart() {
     for kind in EngineKind::ALL {
         let folder = tempfile::tempdir().unwrap();
         let (directory, engine) = Directory::open(folder.path(), Some(kind), ENGINE).unwrap();
@@ -179,7 +179,7 @@ fn a_directory_that_cannot_be_made_is_a_clear_error() {
 /// A retirement takes the older tombstone out of the log. Until it is durable a crash may bring that one back, so no page
 /// may say that there was nothing at its place.
 #[tokio::test]
-async fn a_page_of_the_feed_waits_for_what_took_a_fact_away() {
+async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
     let (engine, gate) = gated();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any);

@@ -52,9 +52,9 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     assert!(!store.accept(draft("spec", "t-2", "b")).await.repeated);
 }
 
-/// What was decided before the failure is there after it, also where the disk had none of it, and what comes later rests on it.
+/// Writes decided before the failure survive it, even if none reached the disk, and later writes build on them.
 #[tokio::test(start_paused = true)]
-async fn a_store_goes_on_by_itself_where_it_was() {
+async fn a_store_recovers_by_itself_after_a_failed_sync() {
     let (disk, engine, can_reopen) = ailing();
     let store = Fixture::paused(engine);
     store.accept(with_refs(draft("spec", "t-1", "a"), vec![pending("k")])).await;
@@ -81,7 +81,7 @@ async fn a_store_goes_on_by_itself_where_it_was() {
 
 /// In real time: the one test of the syncer thread's own timer.
 #[tokio::test]
-async fn a_disk_that_filled_up_is_told_as_that_and_written_again_once_there_is_room() {
+async fn a_full_disk_is_reported_and_writes_resume_once_there_is_room() {
     let disk = Memory::new();
     let store = Fixture::on(Arc::new(disk.clone()));
     store.accept(draft("spec", "t-1", "a")).await;
@@ -98,7 +98,7 @@ async fn a_disk_that_filled_up_is_told_as_that_and_written_again_once_there_is_r
 
 /// A part that was refused ends its series: those behind it may rest on it.
 #[tokio::test(start_paused = true)]
-async fn no_part_is_taken_after_one_that_met_a_failed_disk() {
+async fn a_series_stays_refused_after_one_part_hit_a_failed_disk() {
     let (disk, engine, can_reopen) = ailing();
     let store = Fixture::paused(engine);
     disk.fail_next_sync();
@@ -117,7 +117,7 @@ async fn no_part_is_taken_after_one_that_met_a_failed_disk() {
 
 /// Were they committed one by one, a crash in between would leave the first over what is there of the second.
 #[test]
-fn what_is_written_again_is_written_as_one() {
+fn recovery_rewrites_unsynced_batches_in_one_commit() {
     let (memory, commits) = (Memory::new(), Arc::new(AtomicU64::new(0)));
     let counted = Arc::clone(&commits);
     let on_commit = Box::new(move || {
@@ -143,7 +143,7 @@ fn what_is_written_again_is_written_as_one() {
 
 /// A disk that has less than was synced is not written: what was acknowledged is gone.
 #[tokio::test(start_paused = true)]
-async fn a_disk_that_lost_what_it_had_synced_is_not_gone_on_with() {
+async fn a_disk_that_lost_synced_data_stays_failed() {
     let (disk, engine, can_reopen) = ailing();
     let store = Fixture::paused(engine);
     store.accept(draft("spec", "t-1", "a")).await;

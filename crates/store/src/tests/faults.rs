@@ -110,7 +110,7 @@ async fn a_missing_fact_that_cannot_be_merged_leaves_nothing() {
 
 /// A fact that takes a transition id over from another artifact: both change, or neither.
 #[tokio::test]
-async fn a_namesake_that_cannot_be_merged_leaves_nothing() {
+async fn a_failed_merge_of_a_reused_transition_id_changes_nothing() {
     let reads = fail_each_read(async |store| {
         let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
         let transition = post(with_refs(draft("b", "t-1", "x"), vec![pending("k")])).submission.transition;

@@ -118,7 +118,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn readers_are_told_the_fold_of_the_log(
+    fn reads_equal_the_fold_of_the_log(
         before in steps(),
         after in steps(),
         page in 1..12_usize,
@@ -138,7 +138,7 @@ proptest! {
 }
 
 #[tokio::test]
-async fn facts_of_one_group_share_rows_and_heads_hold_what_is_small() {
+async fn facts_of_one_group_share_log_rows_and_small_histories_stay_in_the_head() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     let posts = (0..130).map(|at| post(draft(&format!("a-{at}"), &format!("t-{at}"), "x")));
@@ -157,7 +157,7 @@ async fn facts_of_one_group_share_rows_and_heads_hold_what_is_small() {
 
 /// A reader may hold a head that was read before its oldest entries went to the table.
 #[tokio::test]
-async fn an_entry_that_leaves_the_head_is_told_once() {
+async fn an_entry_moved_from_the_head_to_the_history_table_is_listed_once() {
     let store = Fixture::memory();
     for at in 0..12 {
         store.accept(draft("a", &format!("t-{at}"), "x")).await;
@@ -174,7 +174,7 @@ async fn an_entry_that_leaves_the_head_is_told_once() {
 
 /// Where a head has room is decided by stamps, not by the order of arrival.
 #[test]
-fn an_entry_older_than_those_apart_goes_to_them() {
+fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
     let engine = Memory::new();
     let (tenant, id) = (TenantId::parse("acme").unwrap(), artifact("a"));
     let stamp = |time| Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
@@ -194,7 +194,7 @@ fn an_entry_older_than_those_apart_goes_to_them() {
 
 /// Records of version 1 are found, added to, and told: nothing has to be rewritten when a store is migrated.
 #[tokio::test]
-async fn an_artifact_of_version_1_goes_on() {
+async fn a_version_1_artifact_stays_readable_and_writable() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(draft("a-0", "hidden", "x")).await;
@@ -225,7 +225,7 @@ async fn an_artifact_of_version_1_goes_on() {
 
 /// A feed that is longer than a page, of packs that are cut by its ends.
 #[tokio::test]
-async fn a_long_feed_is_told_whole_whichever_way_it_is_cut() {
+async fn a_long_feed_is_complete_from_any_start_position() {
     let store = Fixture::memory();
     for group in 0..6 {
         let posts = (0..350).map(|at| post(draft(&format!("a-{at}"), &format!("t-{group}-{at}"), "x")));
@@ -273,9 +273,9 @@ fn as_of_version_1(engine: &Memory, tenant: &TenantId, id: &ArtifactId) {
     engine.sync().unwrap();
 }
 
-/// Who follows a feed may leave out what it has from elsewhere, and is told how far it is all the same.
+/// A follower can filter out facts that it gets elsewhere, and still learns the feed position.
 #[tokio::test]
-async fn a_page_holds_what_is_wanted_up_to_its_bytes() {
+async fn a_feed_page_applies_its_filter_and_its_byte_limit() {
     let store = Fixture::memory();
     for at in 0..6 {
         store.accept(draft("a", &format!("t-{at}"), "s")).await;

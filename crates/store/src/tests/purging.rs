@@ -66,7 +66,7 @@ async fn tokens(store: &Fixture) -> [Option<Token>; 4] {
 }
 
 #[tokio::test]
-async fn the_transitions_of_what_was_retired_by_then_go_and_everything_reads_as_before() {
+async fn purging_removes_retired_transitions_and_leaves_reads_unchanged() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     let until = furnish(&store).await;
@@ -92,9 +92,9 @@ async fn the_transitions_of_what_was_retired_by_then_go_and_everything_reads_as_
     store.close();
 }
 
-/// What was counted before, a checkpoint holds; what goes then leaves a row behind.
+/// The checkpoint already counts these facts, so purging them leaves a row behind.
 #[tokio::test]
-async fn what_a_checkpoint_holds_is_purged_too() {
+async fn purging_updates_fingerprints_that_a_checkpoint_holds() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     let until = furnish(&store).await;
@@ -111,7 +111,7 @@ async fn what_a_checkpoint_holds_is_purged_too() {
     store.close();
 }
 
-/// Whoever has not purged them yet brings them again, and so may a backup.
+/// A peer that has not purged them yet sends them again, and a backup can too.
 #[tokio::test]
 async fn purged_transitions_do_not_come_back_and_later_retries_do() {
     let store = Fixture::memory();
@@ -162,7 +162,7 @@ async fn cut_short(disk: &Memory, until: UnixNanos, fails_at: u64, kept: usize) 
 
 /// Whichever sync fails, and however much of what was not synced is there after the restart. A history of several groups is purged.
 #[tokio::test]
-async fn a_crash_in_between_is_made_good() {
+async fn a_purge_interrupted_by_a_crash_can_be_completed() {
     let furnished = Memory::new();
     let store = Fixture::on(Arc::new(furnished.clone()));
     for at in 0..2_500 {
@@ -194,9 +194,9 @@ async fn a_crash_in_between_is_made_good() {
     assert!(within > 1, "{within} were in between");
 }
 
-/// What stood at the end of the log is gone: whoever follows the feed has come to its end all the same.
+/// The last entries of the log are purged, and a follower still reaches the end of the feed.
 #[tokio::test]
-async fn a_feed_ends_though_its_last_transitions_are_purged() {
+async fn a_feed_reaches_its_end_when_its_last_transitions_are_purged() {
     let store = Fixture::memory();
     store.accept(draft("old", "o-1", "new")).await;
     store.retire("old").await;
@@ -218,7 +218,7 @@ fn horizon(until: UnixNanos, facts: Fingerprint) -> Horizon {
 
 /// The members had agreed on it, and this node was stopped and upgraded before it was done.
 #[tokio::test]
-async fn what_an_earlier_version_had_begun_to_purge_is_purged() {
+async fn a_purge_begun_by_an_earlier_version_is_finished() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     let until = furnish(&store).await;
@@ -240,7 +240,7 @@ async fn what_an_earlier_version_had_begun_to_purge_is_purged() {
 }
 
 #[tokio::test]
-async fn a_horizon_is_taken_over_by_whoever_had_the_same_or_nothing() {
+async fn a_horizon_is_adopted_only_with_matching_or_no_older_facts() {
     let store = Fixture::memory();
     let until = furnish(&store).await;
     let mut facts = Fingerprint::default();

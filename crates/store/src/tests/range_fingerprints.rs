@@ -151,7 +151,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn what_is_counted_is_what_there_is(steps in steps()) {
+    fn range_fingerprints_match_the_stored_facts(steps in steps()) {
         let mut counter = Counter::open(Memory::new());
         for step in steps {
             counter = counter.take(step);

@@ -85,7 +85,7 @@ async fn only_positions_of_this_feed_are_known() {
 }
 
 #[tokio::test]
-async fn a_bell_rings_when_the_artifact_changes() {
+async fn a_waiter_is_notified_when_its_artifact_changes() {
     let store = Fixture::memory();
     store.accept(draft("spec", "t-1", "x")).await;
     let spec = artifact("spec");

@@ -14,7 +14,7 @@ use crate::projection::projections::Whole;
 const NODES: usize = 3;
 const ARTIFACTS: u8 = 2;
 
-/// Who asks whom.
+/// Every ordered pair of a requesting node and its peer.
 const PAIRS: [(usize, usize); 6] = [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)];
 
 /// What happens, a millisecond after what happened before. Numbers are small, so that ids, refs and artifacts meet.
@@ -154,7 +154,7 @@ impl Cluster {
         delivery
     }
 
-    /// Until each has all there is: what is merged goes on in the feed of who merged it.
+    /// Pulls until all nodes have all facts. A merged fact is passed on in the feed of the node that merged it.
     async fn heal(&self) -> Fingerprint {
         for _ in 0..4 {
             for node in 0..NODES {
@@ -174,7 +174,7 @@ impl Cluster {
     }
 }
 
-/// Whoever follows a node for its own facts would miss one that it does not know of.
+/// A node must track its own facts, or a peer that follows only those would miss one.
 fn knows_where_its_own_facts_are(store: &Fixture) {
     let node = store.projections.identity().node;
     for (sequence, fact) in packs::log_of(store) {
@@ -236,7 +236,7 @@ proptest! {
 
     /// *converge* by anti-entropy alone, whatever came before: two rounds reach every node by way of every other.
     #[test]
-    fn replicas_that_fetch_what_they_lack_become_equal(steps in steps(), bytes_max in 1..2_000_usize) {
+    fn replicas_converge_by_anti_entropy_alone(steps in steps(), bytes_max in 1..2_000_usize) {
         block_on(async {
             let mut cluster = Cluster::new();
             for step in &steps {
@@ -262,9 +262,9 @@ proptest! {
     }
 }
 
-/// A node that only takes over has nothing to look through for those who want what it stamps.
+/// A node that only replicates has nothing to scan for peers that follow its own facts.
 #[tokio::test]
-async fn what_is_taken_over_is_not_a_nodes_own() {
+async fn replicated_facts_do_not_count_as_stamped_by_this_node() {
     let cluster = Cluster::new();
     for id in ["t-1", "t-2"] {
         cluster.stores[1].accept(draft("a", id, "x")).await;
@@ -280,7 +280,7 @@ async fn what_is_taken_over_is_not_a_nodes_own() {
 
 /// Rule 6 where the two contents are of two artifacts: the earlier stands, whichever way they meet.
 #[tokio::test]
-async fn a_transition_id_of_two_artifacts_stands_for_the_earlier() {
+async fn a_transition_id_used_on_two_artifacts_belongs_to_the_earlier() {
     let cluster = Cluster::new();
     for (node, id) in [(0, "early"), (1, "late")] {
         cluster.stores[node].now.fetch_add(node as u64 * 1_000_000, Ordering::SeqCst);
@@ -357,7 +357,7 @@ proptest! {
 
     /// Facts that meet in one group, in one pack even, are merged like those that come one by one.
     #[test]
-    fn what_a_group_makes_of_facts_is_their_fold(
+    fn facts_merged_in_groups_equal_their_fold(
         groups in arrivals(),
         order in Just((0..100_u64).collect::<Vec<_>>()).prop_shuffle(),
     ) {
@@ -390,7 +390,7 @@ fn fact_at(id: &str, millis_ahead: u64) -> StoredFact {
     StoredFact { tenant: TenantId::parse("acme").unwrap(), fact: Fact::new(Body::Transition(transition), stamp) }
 }
 
-/// A fact from too far ahead stays where it is, with what follows it, and drags nobody's clock along.
+/// A fact from too far in the future stays at its origin, with the facts after it, and advances no other clock.
 #[tokio::test]
 async fn a_fact_from_too_far_ahead_waits_at_its_origin() {
     let store = Fixture::memory();
@@ -408,7 +408,7 @@ async fn a_fact_from_too_far_ahead_waits_at_its_origin() {
 }
 
 #[tokio::test]
-async fn a_full_disk_takes_nothing_of_a_peer_and_says_so() {
+async fn a_full_disk_refuses_a_delivery_and_does_not_advance_the_watermark() {
     let store = Fixture::memory();
     store.free.store(0, Ordering::SeqCst);
     let delivery =
@@ -422,7 +422,7 @@ async fn a_full_disk_takes_nothing_of_a_peer_and_says_so() {
 
 /// A page that begins after a gap is merged, and does not say that the gap was filled.
 #[tokio::test]
-async fn a_watermark_does_not_jump_over_what_was_left_out() {
+async fn a_watermark_does_not_skip_a_gap() {
     let store = Fixture::memory();
     let page = |incarnation, after, ids: std::ops::Range<u64>| {
         let facts = ids.clone().map(|at| (at, fact_at(&format!("t-{at}"), at))).collect();
@@ -457,7 +457,7 @@ async fn a_position_of_another_feed_gets_no_facts() {
     }
 }
 
-/// Joined facts move to the end of the log under the eyes of readers, who never see them missing.
+/// Merged facts move to the end of the log during reads, and readers never miss them.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_follow_facts_that_move() {
     let store = Arc::new(Fixture::memory());

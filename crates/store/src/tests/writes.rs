@@ -42,7 +42,7 @@ async fn a_resolved_ref_needs_its_pending_one() {
 }
 
 #[tokio::test]
-async fn a_series_in_order_takes_nothing_of_an_artifact_after_one_that_is_refused() {
+async fn an_ordered_series_holds_back_an_artifact_after_a_refused_post() {
     let store = Fixture::memory();
     store.accept(draft("two", "t-0", "draft")).await;
     let posts = || {
@@ -180,7 +180,7 @@ async fn an_artifact_at_its_bound_of_refs_still_resolves_them() {
 }
 
 #[tokio::test]
-async fn a_full_disk_breaks_a_series_off() {
+async fn a_full_disk_aborts_a_series() {
     let store = Fixture::memory();
     let series = Series::default();
     let send = async |id: &str| {

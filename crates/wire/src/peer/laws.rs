@@ -87,7 +87,7 @@ fn read_after(recent: &mut Recent, frame: &[u8]) -> Downstream {
 
 /// What facts that follow each other have in common is told once, though each is a page by itself.
 #[test]
-fn a_page_is_shorter_after_one_that_is_like_it() {
+fn a_page_compresses_against_earlier_similar_pages() {
     let fact =
         |number: u8| (u64::from(number), [b"acme/artifact-of-a-team/in_review/".as_slice(), &[number; 16]].concat());
     let mut told = Recent::default();
@@ -133,7 +133,7 @@ proptest! {
     }
 
     #[test]
-    fn a_pulse_is_read_as_it_was_written(pulse in pulse()) {
+    fn a_heartbeat_round_trips(pulse in pulse()) {
         let pulse = Downstream::Pulse(pulse);
         prop_assert_eq!(read(&write(&pulse)), pulse);
     }

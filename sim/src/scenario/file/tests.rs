@@ -28,7 +28,7 @@ fn refused(rest: &str, expected: &str) {
 }
 
 #[test]
-fn little_has_to_be_said() {
+fn a_minimal_scenario_gets_the_defaults() {
     let scenario = of("").unwrap();
     let standard = Scenario::standard(3, Duration::from_secs(20));
     assert_eq!((scenario.nodes(), scenario.region_of_each().join(" ")), (3, "eu eu us".to_owned()));
@@ -39,7 +39,7 @@ fn little_has_to_be_said() {
 }
 
 #[test]
-fn all_of_a_scenario_can_be_said() {
+fn a_full_scenario_file_is_parsed() {
     let text = format!(
         "{HEAD}lasting = \"30s\"\ncalm = \"1m\"\nassert = ['converges within \"5s\"', \"cursor_lag p99.9 below 2s in eu\"]\n{REGIONS}\
          [links]\nwithin = {{ latency = \"2ms\" }}\nbetween = {{ loss = 0.01, bandwidth = \"10MB/s\" }}\n\
@@ -79,7 +79,7 @@ fn regions_stand_for_their_hosts() {
 }
 
 #[test]
-fn every_fault_can_be_said() {
+fn every_fault_has_a_syntax_in_the_scenario_file() {
     let cases = [
         ("hold = [\"n1\", \"n2\"]", "1000 hold what is between n1 and n2; 2000 mend n1 n2"),
         ("mend = [\"n1\", \"n2\"]", "1000 mend n1 n2"),
@@ -147,7 +147,7 @@ fn hosts_are_restarted_one_after_the_other() {
 }
 
 #[test]
-fn an_error_tells_its_place_its_key_its_rule_and_its_line() {
+fn an_error_shows_its_position_key_rule_and_source_line() {
     let told = of("[links]\nbetween = { latency = \"20s\" }").unwrap_err();
     let expected = "x.toml:8:23: links.between.latency: must be from 1ms to 10s\n  |\n\
                     8 | between = { latency = \"20s\" }\n  |                       ^^^^^";
@@ -155,7 +155,7 @@ fn an_error_tells_its_place_its_key_its_rule_and_its_line() {
 }
 
 #[test]
-fn all_that_is_wrong_is_told_at_once() {
+fn all_errors_are_reported_at_once() {
     let told = read(
         "x.toml",
         "nam = \"x\"\ncalm = \"0s\"\n[[region]]\nname = \"EU\"\nnodes = 0\n[swarm]\nkinds = [\"cuts\"]\n",
@@ -169,13 +169,13 @@ fn all_that_is_wrong_is_told_at_once() {
 }
 
 #[test]
-fn a_file_that_is_not_toml_is_told_line_by_line() {
+fn toml_syntax_errors_are_reported_per_line() {
     let told = read("x.toml", "name = \nlasting = \"5s\nname = 1\n").unwrap_err();
     assert!(told.told.len() >= 2 && told.told[0].line == 1 && told.told[1].line == 2, "{told}");
 }
 
 #[test]
-fn nodes_are_two_to_a_hundred() {
+fn a_scenario_has_2_to_100_nodes() {
     let nodes = |nodes: u32| read("x", &format!("name = \"x\"\n[[region]]\nname = \"a\"\nnodes = {nodes}"));
     assert!(nodes(1).unwrap_err().to_string().contains("at least 2 nodes"));
     assert!(nodes(100).is_ok());
@@ -203,7 +203,7 @@ fn settings_keep_the_rules_of_the_product() {
 }
 
 #[test]
-fn what_contradicts_itself_is_refused() {
+fn an_inconsistent_scenario_is_refused_with_its_reason() {
     refused("[[fault]]\nat = \"21s\"\nstop = \"n1\"", "fault.at: is beyond the end of the run, which is lasting 20s");
     refused("[[fault]]\nat = \"5s\"\nuntil = \"5s\"\nstop = \"n1\"", "fault.until: must be after `at`");
     refused("[[fault]]\nat = \"5s\"\nuntil = \"7s\"\nleave = \"n1\"", "`leave` is not mended");
@@ -253,7 +253,7 @@ fn an_assertion_is_marked_where_it_is_wrong() {
 }
 
 #[test]
-fn nothing_is_written_out_without_end() {
+fn file_size_expanded_events_and_omitted_ids_are_bounded() {
     let flaps = "[[fault]]\nat = \"0s\"\nuntil = \"1h\"\nflap = [\"a\", \"others\"]\nevery = \"100ms\"";
     let text = format!(
         "name = \"x\"\nlasting = \"1h\"\n[[region]]\nname = \"a\"\nnodes = 50\n[[region]]\nname = \"b\"\nnodes = 50\n{flaps}"
@@ -272,7 +272,7 @@ fn every_kind_can_be_named() {
 }
 
 #[test]
-fn ready_scenarios_are_sound_and_tell_what_they_are() {
+fn built_in_scenarios_parse_and_have_a_description_and_assertions() {
     for ready in READY {
         let scenario = read(ready.name, ready.text).unwrap_or_else(|problems| panic!("{problems}"));
         assert_eq!(scenario.name, ready.name);

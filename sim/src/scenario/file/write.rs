@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_is_written_as_it_was() {
+    fn built_in_scenarios_round_trip() {
         for ready in READY {
             let scenario = read(ready.name, ready.text).unwrap();
             let expected = Scenario { swarm: None, ..scenario.clone() };
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_clients_leave_out_is_written_too() {
+    fn omitted_posts_round_trip() {
         let mut scenario = Scenario { swarm: None, ..Scenario::standard(3, Duration::from_secs(20)) };
         for unposted in [1, 2, 500] {
             scenario.unposted = (0..unposted).map(|at| format!("i{}-{at}-3", at % 7)).collect();
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_drawn_is_written_out() {
+    fn randomly_drawn_faults_round_trip() {
         let scenario = Arc::new(Scenario::standard(5, Duration::from_secs(20)));
         for seed in 0..200 {
             let plan = Plan::drawn(seed, &scenario);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_plan_is_read_as_itself() {
+    fn a_written_plan_gives_the_same_faults_again() {
         let scenario = Arc::new(read("x", READY[0].text).unwrap());
         let drawn = Plan::drawn(3, &scenario);
         let written = Arc::new(again(&scenario, &drawn.faults));

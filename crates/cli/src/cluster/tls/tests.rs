@@ -82,7 +82,7 @@ async fn only_their_owner_can_read_keys() {
 }
 
 #[tokio::test]
-async fn nothing_is_overwritten_and_nothing_half_done() {
+async fn existing_files_are_not_overwritten_and_no_partial_output_is_left() {
     let workspace = Workspace::with_node().await;
     let before = (workspace.files("ca"), workspace.files("a"));
     let refusal = workspace.refused("ca --out @ca").await;
@@ -108,7 +108,7 @@ async fn a_node_may_share_the_directory_of_its_ca() {
 }
 
 #[tokio::test]
-async fn programs_get_json() {
+async fn tls_commands_support_json_output() {
     let workspace = Workspace::new();
     let made: Value = serde_json::from_str(&workspace.done("ca --out @ca --name Tokyo --output json").await).unwrap();
     assert_eq!((&made["name"], &made["files"]), (&json!("Tokyo"), &json!(["ca.pem", "ca.key"])));
@@ -125,7 +125,7 @@ async fn programs_get_json() {
 }
 
 #[tokio::test]
-async fn a_directory_that_no_node_could_use_is_shown_and_refused() {
+async fn show_prints_an_unusable_directory_and_exits_with_a_config_error() {
     let workspace = Workspace::with_node().await;
     workspace.done("node --ca @ca --out @b --host b").await;
     fs::copy(workspace.path("b/node.key"), workspace.path("a/node.key")).unwrap();
@@ -138,7 +138,7 @@ async fn a_directory_that_no_node_could_use_is_shown_and_refused() {
 }
 
 #[tokio::test]
-async fn what_cannot_work_is_refused_before_anything_is_written() {
+async fn invalid_arguments_are_refused_before_any_file_is_written() {
     let workspace = Workspace::with_node().await;
     for (line, reason) in [
         ("node --ca @ca --out @b --host a:7272", "\"a:7272\" is neither"),
@@ -152,7 +152,7 @@ async fn what_cannot_work_is_refused_before_anything_is_written() {
 }
 
 #[test]
-fn what_is_left_is_said_in_words() {
+fn remaining_validity_is_printed_with_a_renewal_warning() {
     for (days, warning, expected) in [
         (30, None, "30 days left"),
         (7, Some(Severity::Notice), "7 days left, renew it soon"),

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_that_is_gone_matters_only_where_its_node_is_started() {
+    fn a_removed_member_counts_only_if_it_is_one_of_the_started_nodes() {
         let status = |node_id: &str| {
             let member = json!({"node_id": "b", "region": "us", "state": "gone", "http": "", "peer": "", "version": "",
                 "connected": false, "lag_facts": null, "lag_ms": null, "clock_offset_ms": null, "last_seen": null,

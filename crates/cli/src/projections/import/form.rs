@@ -229,13 +229,13 @@ mod tests {
     }
 
     #[test]
-    fn a_first_line_longer_than_what_is_looked_at_is_a_line() {
+    fn a_first_line_longer_than_the_detection_window_is_read_as_ndjson() {
         let text = format!("{{\"a\":\"{}\"}}\n{{\n{{}}\n", "x".repeat(100_000));
         assert_eq!(read(&text).unwrap(), text);
     }
 
     #[test]
-    fn what_is_no_json_is_refused_as_a_whole() {
+    fn a_file_that_is_not_json_is_refused_as_a_whole() {
         for (text, word) in
             [("artifact_id,status\na,b\n", "artifact_id,status"), ("\x1f\u{8b}", "JSON"), ("{\0\"\0", "UTF-16")]
         {

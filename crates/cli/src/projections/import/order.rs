@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_artifact_is_found_in_what_is_no_json() {
+    fn the_artifact_id_is_extracted_from_malformed_json() {
         for (line, expected) in [
             (r#"{"artifact_id":"a\"b","status": oops}"#, Some("a\"b")),
             (r#"{"status":"s","artifact_id" : "a""#, Some("a")),

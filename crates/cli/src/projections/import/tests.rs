@@ -83,7 +83,7 @@ async fn refused_lines_are_reported_and_kept_and_the_others_imported() {
 
 /// Corrected and sent again, the refused line would else bring an old status back.
 #[tokio::test(start_paused = true)]
-async fn what_follows_a_refused_line_of_its_artifact_is_held_back() {
+async fn a_refused_line_holds_back_later_lines_of_its_artifact() {
     // They are of the artifacts 0, 1, 1, 2 and 1.
     let lines = [line(0, "s"), line(1, ""), line(8, "s"), line(2, "s"), line(15, "s")];
     let files = Files::new(&lines.concat());
@@ -103,7 +103,7 @@ async fn what_follows_a_refused_line_of_its_artifact_is_held_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_line_that_is_refused_holds_back_nothing_that_comes_before_it() {
+async fn a_refused_line_does_not_hold_back_earlier_lines() {
     // Both are of the artifact 0; the node goes away before it has the first one.
     let files = Files::new(&[line(0, "s"), line(7, "")].concat());
     let node = FakeNode::new();
@@ -115,7 +115,7 @@ async fn a_line_that_is_refused_holds_back_nothing_that_comes_before_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_line_that_is_too_long_holds_back_what_follows_of_its_artifact() {
+async fn an_oversized_line_holds_back_later_lines_of_its_artifact() {
     let long = format!("{{\"artifact_id\":\"a-0\",\"status\":\"{}\"}}\n", "x".repeat(1024 * 1024));
     let files = Files::new(&[long, line(0, "s"), line(1, "s")].concat());
     let sum = summary(&files.import(&FakeNode::new()).await);
@@ -138,7 +138,7 @@ async fn a_file_as_windows_tools_save_it_is_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_file_of_refused_lines_is_not_the_one_that_is_imported() {
+async fn the_refused_file_cannot_be_the_input_file() {
     let files = Files::new(&lines(0..3));
     let input = files.input.to_str().unwrap();
     let run = FakeNode::new().run(&["import", input, "--refused", input]).await;
@@ -181,7 +181,7 @@ async fn a_file_that_changed_where_it_was_imported_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_state_of_another_node_or_token_or_of_nothing_is_refused() {
+async fn a_resume_file_that_is_invalid_or_for_another_node_or_token_is_refused() {
     let files = Files::new(&lines(0..10));
     let node = FakeNode::new();
     files.import(&node).await;
@@ -211,7 +211,7 @@ async fn an_import_goes_on_at_another_node_where_one_cannot_take_a_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_resumed_at_any_of_the_nodes_it_began_at_and_at_no_other() {
+async fn an_import_resumes_only_at_the_nodes_where_it_began() {
     let files = Files::new(&lines(0..10));
     let [a, b, c] = NAMES.map(FakeNode::named);
     assert_eq!(files.import_at(&[a.clone(), b.clone()], "json").await.exit, Exit::Done);
@@ -234,14 +234,14 @@ async fn a_node_that_does_not_answer_at_the_beginning_is_left_out() {
     assert_eq!((run.exit, b.transitions_held()), (Exit::Done, 10));
     assert!(run.remarks.contains("http://0 does not respond, and is left out."), "{}", run.remarks);
     a.is_down.store(false, SeqCst);
-    assert_eq!(files.import_at(&[a, b.clone()], "json").await.exit, Exit::Config, "its data is nobody's promise");
+    assert_eq!(files.import_at(&[a, b.clone()], "json").await.exit, Exit::Config, "it did not begin at that node");
     let state: Value = serde_json::from_slice(&fs::read(&files.state).unwrap()).unwrap();
     assert_eq!(state["origin"].get("others"), None, "a state of one node is as it was");
     assert_eq!(files.import(&b).await.exit, Exit::Done);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_state_does_not_tell_the_token() {
+async fn the_resume_file_does_not_contain_the_token() {
     let files = Files::new(&lines(0..1));
     let [input, state] = [&files.input, &files.state].map(|file| file.to_str().unwrap());
     FakeNode::new().run(&["import", input, "--resume", state, "--token", "sesame"]).await;
@@ -257,7 +257,7 @@ async fn a_line_the_node_cannot_take_now_stops_the_import_there() {
         let node = FakeNode::new();
         let run = files.import(&node).await;
         assert_eq!((run.exit, node.transitions_held()), (Exit::Transient, 1), "{status}");
-        assert_eq!(fs::read_to_string(&files.refused).unwrap(), refused, "what was refused for good is reported");
+        assert_eq!(fs::read_to_string(&files.refused).unwrap(), refused, "permanently refused lines are reported");
         let state: Value = serde_json::from_slice(&fs::read(&files.state).unwrap()).unwrap();
         assert_eq!(state["progress"]["position"]["lines"], 2);
         node.is_busy.store(false, SeqCst);
@@ -270,7 +270,7 @@ async fn a_line_the_node_cannot_take_now_stops_the_import_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_last_line_without_its_end_is_posted_but_not_noted_as_done() {
+async fn an_unterminated_last_line_is_posted_but_not_checkpointed() {
     let whole = line(1, "s");
     for cut in [10, whole.len() - 1] {
         let files = Files::new(&[line(0, "s"), whole[..cut].to_owned()].concat());
@@ -322,7 +322,7 @@ async fn the_summary_in_text_is_one_line() {
 }
 
 #[test]
-fn what_stands_before_an_object_without_an_end_is_read() {
+fn objects_before_an_unterminated_object_are_still_read() {
     let text = format!("[{},{{", line(0, "s").trim());
     let lines = super::form::lines(Box::new(std::io::Cursor::new(text)), || Ok(None)).ok().unwrap();
     let mut source = Source::new(lines, None);

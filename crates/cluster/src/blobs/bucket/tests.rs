@@ -87,7 +87,7 @@ impl ObjectStore for FlakyStore {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_download_that_breaks_goes_on_where_it_was() {
+async fn an_interrupted_download_resumes_at_its_offset() {
     let folder = tempfile::tempdir().unwrap();
     let blobs = Blobs::open(folder.path()).unwrap();
     let bucket = flaky(3);
@@ -101,7 +101,7 @@ async fn a_download_that_breaks_goes_on_where_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_note_that_is_missing_is_told_from_one_that_may_not_be_read() {
+async fn a_missing_marker_is_distinguished_from_permission_denied() {
     let bucket = flaky(3);
     let note = Path::from("team/ledger");
     assert_eq!(bucket.read_marker(&note).await.unwrap(), None);
@@ -118,7 +118,7 @@ fn blob_of(bytes: &[u8]) -> Blob {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_object_is_read_past_where_there_is_a_right_one() {
+async fn a_read_skips_a_damaged_object_if_an_intact_copy_exists() {
     let folder = tempfile::tempdir().unwrap();
     let (tenant, blob, bucket) = (TenantId::parse("acme").unwrap(), blob_of(b"right"), flaky(100));
     for (since, bytes) in [(1, "right"), (2, "wrong")] {
@@ -131,7 +131,7 @@ async fn a_damaged_object_is_read_past_where_there_is_a_right_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_large_file_that_every_node_has_let_go_is_read_as_it_comes() {
+async fn a_large_evicted_file_is_streamed_while_it_is_fetched_from_the_bucket() {
     let folder = tempfile::tempdir().unwrap();
     let (tenant, blobs) = (TenantId::parse("acme").unwrap(), Blobs::open(folder.path()).unwrap());
     let store = BlobStore::alone(blobs.clone()).with_bucket(Some(flaky(512 << 10)));

@@ -17,7 +17,7 @@ async fn a_leader_with_slow_disks_stays_until_it_dies() {
             assert!(written.iter().all(Result::is_ok), "{round}: {written:?}");
             sleep(Duration::from_millis(millis * (round as u64 % 4))).await;
         }
-        assert_eq!(nodes[0].term(), term, "nobody else was elected");
+        assert_eq!(nodes[0].term(), term, "no new leader was elected");
         let dead = nodes.remove(nodes.iter().position(Node::leads).unwrap());
         let (number, engine) = (dead.id.number(), dead.crash(&net).await);
         let begun = Instant::now();

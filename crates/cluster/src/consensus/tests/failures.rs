@@ -49,7 +49,7 @@ async fn another_node_leads_once_the_writer_of_the_leader_has_panicked() {
 
 /// The deciding task is gone but openraft keeps running: no other node could lead unless this one stops.
 #[tokio::test(start_paused = true)]
-async fn a_task_that_panics_ends_the_part_of_its_node() {
+async fn a_panicking_task_ends_consensus_on_its_node_and_another_node_takes_over() {
     let net = Net::default();
     let (mut leading, others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
     let mut leader = leading.remove(0);

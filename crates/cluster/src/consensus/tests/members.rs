@@ -8,7 +8,7 @@ use super::*;
 
 /// This happens when its projections were set aside after a long absence.
 #[tokio::test(start_paused = true)]
-async fn a_node_that_has_another_name_keeps_its_seat() {
+async fn a_node_with_a_new_id_keeps_its_seat() {
     let net = Net::default();
     let mut nodes = net.three().await;
     for (place, number) in [(0, 8), (1, 9), (2, 10)] {
@@ -27,7 +27,7 @@ async fn a_node_that_has_another_name_keeps_its_seat() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_has_another_name_keeps_the_ledger_that_it_has_alone() {
+async fn a_single_node_with_a_new_id_keeps_its_ledger() {
     let net = Net::default();
     let node = net.start(1, Memory::new(), true).await;
     until("it leads", || node.leads()).await;
@@ -65,7 +65,7 @@ async fn a_cluster_has_no_ledger_until_all_members_agree_to_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_ledger_takes_writes_once_any_node_may_die() {
+async fn a_new_ledger_accepts_writes_only_once_it_has_three_voters() {
     let net = Net::default();
     let mut nodes = Vec::new();
     for number in 1..=3 {
@@ -88,7 +88,7 @@ async fn a_new_ledger_takes_writes_once_any_node_may_die() {
 
 /// This happens when an operator's connection is lost, or another member has a seat already.
 #[tokio::test(start_paused = true)]
-async fn a_ledger_is_formed_whole_or_not_though_nobody_waits_for_it() {
+async fn a_cancelled_form_request_leaves_no_half_formed_ledger() {
     for millis in 0..8 {
         let net = Net::default();
         net.0.lock().unwrap().members = BTreeMap::from([(NodeId::new(2), Region::parse("us").unwrap())]);
@@ -105,7 +105,7 @@ async fn a_ledger_is_formed_whole_or_not_though_nobody_waits_for_it() {
 
 /// This happens when it first started without knowing the other members.
 #[tokio::test(start_paused = true)]
-async fn a_node_gives_an_empty_ledger_of_its_own_up() {
+async fn a_node_discards_its_own_empty_ledger_to_join_another() {
     let net = Net::default();
     let mut nodes = vec![net.start(1, Memory::new(), true).await];
     nodes[0].put("spec", "text").await.unwrap();
@@ -122,7 +122,7 @@ async fn a_node_gives_an_empty_ledger_of_its_own_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_ledgers_with_events_go_on_apart_and_say_so() {
+async fn two_non_empty_ledgers_stay_separate_and_report_each_other() {
     let net = Net::default();
     let first = net.start(1, Memory::new(), true).await;
     first.put("spec", "one").await.unwrap();
@@ -210,7 +210,7 @@ async fn a_ledger_is_recovered_with_the_events_of_all_survivors() {
 
 /// Its extra entries exist nowhere else, no matter how far the new ledger has grown.
 #[tokio::test(start_paused = true)]
-async fn a_copy_with_more_than_was_recovered_is_kept() {
+async fn a_replica_ahead_of_the_recovered_ledger_keeps_its_extra_entries() {
     let net = Net::default();
     let (leading, mut others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
     let (behind, ahead) = (others.remove(0), others.remove(0));
@@ -229,7 +229,7 @@ async fn a_copy_with_more_than_was_recovered_is_kept() {
         behind.put(&format!("later-{round}"), "text").await.unwrap();
     }
     let former = |node: &Node| node.consensus.ledger().former().unwrap();
-    until("who joins knows whence it came", || former(&joined) == former(&behind) && !former(&joined).is_empty()).await;
+    until("it learns the former ledgers", || former(&joined) == former(&behind) && !former(&joined).is_empty()).await;
     let ahead = net.start(number, engine, false).await;
     until("it says so", || ahead.consensus.status().unwrap().other == behind.consensus.status().unwrap().id).await;
     sleep(Duration::from_secs(60)).await;
@@ -246,7 +246,7 @@ async fn a_ledger_that_has_its_majority_outlives_a_recovery_elsewhere() {
     let mut nodes = net.three().await;
     let apart = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());
     net.cut(apart.id);
-    until("it hears nobody", || apart.state() == LedgerState::NoMajority).await;
+    until("the isolated node reports no quorum", || apart.state() == LedgerState::NoMajority).await;
     apart.consensus.recover().await.unwrap();
     nodes[0].put("later", "text").await.unwrap();
     net.heal();
@@ -264,7 +264,7 @@ async fn a_ledger_that_has_its_majority_outlives_a_recovery_elsewhere() {
 
 /// The event that refers to the text may be in the log after the snapshot.
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_new_gets_the_long_texts_that_no_event_names_yet() {
+async fn a_snapshot_includes_long_texts_that_no_event_refers_to_yet() {
     let net = Net::default();
     let mut nodes = vec![net.start(1, Memory::new(), true).await];
     let text = "0123456789abcdef".repeat(16 << 10);

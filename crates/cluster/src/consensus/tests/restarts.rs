@@ -13,7 +13,7 @@ async fn restart_one(net: &Net, nodes: Vec<Node>) -> (Node, Vec<(u64, Memory)>) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_may_have_shown_more_before_a_power_cut_says_so_until_a_majority_is_back() {
+async fn after_a_power_cut_reads_are_flagged_as_possibly_stale_until_a_quorum_is_back() {
     let net = Net::default();
     let nodes = net.three().await;
     sleep(Duration::from_secs(3)).await;
@@ -32,7 +32,7 @@ async fn a_node_that_may_have_shown_more_before_a_power_cut_says_so_until_a_majo
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_written_a_while_before_a_power_cut_can_be_read_without_a_majority() {
+async fn writes_from_well_before_a_power_cut_are_readable_without_a_quorum() {
     let net = Net::default();
     let nodes = net.three().await;
     nodes[0].put("spec", "text").await.unwrap();
@@ -43,7 +43,7 @@ async fn what_was_written_a_while_before_a_power_cut_can_be_read_without_a_major
 
 /// The events that it has fetched are in no log of its own.
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_fetching_events_may_have_shown_more_too() {
+async fn a_crash_during_catch_up_flags_reads_as_possibly_stale() {
     let net = Net::default();
     let mut nodes = net.three().await;
     let away = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_warning_grows_with_each_step() {
+    fn warning_severity_rises_as_expiry_approaches() {
         for (days_left, expected) in [
             (31, None),
             (30, None),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_is_not_read_as_one() {
+    fn bytes_that_are_not_a_certificate_do_not_parse() {
         assert_eq!(Certificate::parse(b""), None);
         assert_eq!(Certificate::parse(b"\x30\x03\x02\x01\x01"), None);
     }

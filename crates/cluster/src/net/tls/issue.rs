@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ca_says_who_it_is_and_until_when() {
+    fn a_ca_certificate_has_the_requested_subject_and_validity() {
         let ca = ca("plimsoll of Tokyo", 10, NOW).unwrap();
         let certificate = parsed(&ca);
         assert_eq!(certificate.subject, "CN=plimsoll of Tokyo");
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_cas_the_one_whose_key_it_is_signs() {
+    fn with_two_cas_the_one_that_matches_the_key_signs() {
         let (old, new) = (ca("old", 10, NOW).unwrap(), ca("new", 20, NOW).unwrap());
         let both = format!("{}{}", old.certificate_pem, new.certificate_pem);
         for (key, signer) in [(&old.key_pem, "CN=old"), (&new.key_pem, "CN=new")] {
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused() {
+    fn invalid_names_validity_periods_and_hosts_are_refused() {
         for name in ["", "a\nb", &"x".repeat(65)] {
             assert!(matches!(ca(name, 1, NOW), Err(IssueError::CommonName)), "{name:?}");
         }
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_for_debugging_holds_no_key() {
+    fn debug_output_omits_the_private_key() {
         let ca = ca("ca", 1, NOW).unwrap();
         assert!(!format!("{ca:?}").contains("PRIVATE KEY"));
     }

@@ -176,7 +176,7 @@ fn with_http2(mut config: ClientConfig) -> ClientConfig {
 }
 
 #[tokio::test]
-async fn nodes_of_one_ca_talk_whoever_dials() {
+async fn nodes_of_one_ca_connect_in_both_directions() {
     let (time, ca) = (Time::new(), ca("ca"));
     let a = Peer::new(&[&ca], "a.example", &time);
     let b = Peer::new(&[&ca], "10.0.0.2", &time);
@@ -268,7 +268,7 @@ async fn a_server_under_another_name_is_refused() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_a_host_is_not_dialled() {
+async fn an_invalid_host_name_is_refused_before_the_handshake() {
     let (time, ca) = (Time::new(), ca("ca"));
     let client = Peer::new(&[&ca], "c", &time);
     for name in ["", "a b", "[::1]", "a:1"] {
@@ -293,7 +293,7 @@ async fn a_client_that_does_not_speak_http2_is_refused() {
 }
 
 #[test]
-fn what_is_printed_for_debugging_holds_no_key() {
+fn debug_output_omits_the_private_key() {
     let ca = ca("ca");
     let peer = Peer::new(&[&ca], "a.example", &Time::new());
     let printed = format!("{:?}", peer.tls);

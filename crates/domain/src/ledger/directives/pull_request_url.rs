@@ -162,7 +162,7 @@ mod tests {
     proptest! {
         /// Events are read with the same rules as requests.
         #[test]
-        fn what_was_read_is_read_as_itself(
+        fn parsing_a_normalised_url_is_idempotent(
             host in "(www\\.|api\\.){0,2}(github\\.com|[a-zA-Z0-9.]{0,9})(:80|:443){0,2}",
             path in "(/(pull|PULL|pulls|repos|api|v3|merge_requests|[0-9]{1,3}|[^#?@\\s\\p{C}]{1,20}|)){1,9}",
             padding in prop_oneof![Just(0), 1..2_100_usize],
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_none_is_told_why() {
+    fn each_invalid_url_gets_its_specific_error() {
         let refused = |text: &str| PullRequestUrl::parse(text).unwrap_err();
         assert_eq!(refused("github.com/acme/web/pull/7"), NotAPullRequest::NotWeb);
         assert_eq!(refused("ftp://github.com/a"), NotAPullRequest::NotWeb);

@@ -46,7 +46,7 @@ fn an_older_report_changes_nothing() {
 }
 
 #[test]
-fn what_was_reported_early_counts_when_a_directive_names_it() {
+fn an_early_report_applies_once_a_directive_names_the_pull_request() {
     let mut ledger = Ledger::default();
     ledger.record(seen(1, PullRequestState::Merged, 5));
     ledger.done(by_hand(2, PullRequestState::Closed));

@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_with_control_characters_are_kept_and_not_taken() {
+    fn control_characters_are_refused_in_new_texts_but_read_from_stored_ones() {
         let texts = |text: &str| BTreeMap::from([("note".to_owned(), text.to_owned())]);
         assert!(Texts::parse(texts("Fix the login\n\n\tIt failed.\r\n")).is_ok(), "the message of a commit");
         let texts = texts("one\0two");

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_are_told_from_within() {
+    fn folders_are_listed_innermost_first() {
         let folders: Vec<_> = ComparedPath::new("a/b/c").folders().collect();
         assert_eq!(folders, ["a/b", "a"].map(ComparedPath::new));
     }

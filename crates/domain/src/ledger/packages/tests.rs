@@ -126,7 +126,7 @@ fn files_that_could_not_be_unpacked_side_by_side_are_refused() {
 }
 
 #[test]
-fn a_package_expires_when_its_time_is_over_and_nobody_holds_it() {
+fn a_package_expires_when_it_is_due_and_not_on_hold() {
     let mut ledger = Ledger::default();
     ledger.tell(create(PACKAGE)).unwrap();
     let reason = || Reason::parse("an audit").unwrap();
@@ -149,7 +149,7 @@ fn a_package_expires_when_its_time_is_over_and_nobody_holds_it() {
 }
 
 #[test]
-fn bytes_go_with_the_last_file_that_names_them() {
+fn a_blob_is_dropped_with_the_last_file_that_refers_to_it() {
     let mut ledger = Ledger::default();
     let other = PackageId::new(8);
     for id in [PACKAGE, other] {
@@ -201,7 +201,7 @@ fn drop_parts(upload: UploadId, parts: &[u64]) -> Command {
 }
 
 #[test]
-fn parts_come_one_after_the_other_whoever_brings_them() {
+fn parts_must_be_added_at_the_current_offset_before_the_upload_expires() {
     let mut ledger = Ledger::default();
     assert_eq!(ledger.tell(add_part(UPLOAD, 0, b"ab", 10)), Err(Refusal::NotThere));
     ledger.tell(begin(UPLOAD)).unwrap();
@@ -217,7 +217,7 @@ fn parts_come_one_after_the_other_whoever_brings_them() {
 }
 
 #[test]
-fn the_parts_of_an_upload_go_when_it_ends_and_it_is_known_until_its_time_is_over() {
+fn parts_are_dropped_after_an_upload_ends_and_its_row_after_it_expires() {
     let mut ledger = Ledger::default();
     ledger.tell(create(PACKAGE)).unwrap();
     ledger.tell(begin(UPLOAD)).unwrap();
@@ -277,7 +277,7 @@ fn anything() -> impl Strategy<Value = Command> {
 proptest! {
     /// [`State::check`] looks after each event whether bytes, uses, lists and what is due agree.
     #[test]
-    fn whatever_happens_to_packages_their_rows_agree(
+    fn package_rows_stay_consistent_under_any_commands(
         commands in prop::collection::vec((prop_oneof![anything(), anything_of_uploads()], 0_u64..3), 1..80),
     ) {
         let mut ledger = Ledger::default();
@@ -289,7 +289,7 @@ proptest! {
 
     /// Whatever is put together fits on a disk that does not tell letter case apart.
     #[test]
-    fn what_is_accepted_can_be_unpacked(paths in prop::collection::vec("[aAb](/[aAb]){0,2}", 1..20)) {
+    fn a_path_is_accepted_only_if_it_can_be_unpacked_on_a_case_insensitive_disk(paths in prop::collection::vec("[aAb](/[aAb]){0,2}", 1..20)) {
         let mut ledger = Ledger::default();
         ledger.tell(create(PACKAGE)).unwrap();
         let mut there: Vec<String> = Vec::new();

@@ -143,7 +143,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn replicas_that_ask_each_other_become_equal(
+    fn replicas_converge_by_reconciling_at_a_bounded_cost(
         common in prop_oneof![Just(0), Just(50), Just(4_000_u16)],
         left in some(),
         right in some(),
@@ -186,7 +186,7 @@ proptest! {
 
     /// Whatever is answered: a run ends, and nothing that was not asked for gets through.
     #[test]
-    fn a_liar_is_found_out_or_runs_out_of_breath(lies in proptest::collection::vec(lie(), 1..20), own in some()) {
+    fn a_run_with_a_lying_peer_terminates_and_accepts_only_requested_facts(lies in proptest::collection::vec(lie(), 1..20), own in some()) {
         let own = replica(own);
         let mut run = Reconciliation::start(own.root(), Fingerprint { sum: 1, count: u64::MAX });
         let mut lies = lies.iter().cycle();
@@ -258,7 +258,7 @@ impl Lie {
 
 /// A run against a peer with endless pages stops at the limit of questions.
 #[test]
-fn pages_without_end_end() {
+fn endless_pages_stop_at_the_request_limit() {
     let own = Replica::default();
     let endless = replica((0..2_000).map(|id| (id, 1, 1)));
     let mut run = Reconciliation::start(own.root(), endless.root());
@@ -286,7 +286,7 @@ fn an_empty_replica_fetches_everything_in_pages() {
 }
 
 #[test]
-fn a_question_that_was_not_answered_is_asked_again() {
+fn an_unanswered_request_is_repeated() {
     let (own, from) = (replica((0..200).map(|id| (id, 1, 1))), replica((0..201).map(|id| (id, 1, 1))));
     let mut run = Reconciliation::start(own.root(), from.root());
     while let Ok(Some(question)) = run.next(&own) {
@@ -297,7 +297,7 @@ fn a_question_that_was_not_answered_is_asked_again() {
 }
 
 #[test]
-fn questions_without_bounds_are_refused() {
+fn empty_oversized_or_overlapping_requests_are_refused() {
     let leaf = Range::new(4, 3).unwrap();
     let facts = |ranges: Vec<Range>, have| Question::Facts { ranges, after: None, have: vec![0; have] };
     for (question, expected) in [

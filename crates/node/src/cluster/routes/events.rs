@@ -405,7 +405,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_type_stands_for_its_later_versions_too() {
+    fn an_event_type_filter_matches_later_versions_of_the_type() {
         let reported = "v1.pull_request.reported";
         assert!(is_type_or_later(reported, reported));
         assert!(is_type_or_later(reported, "v2.pull_request.reported"));

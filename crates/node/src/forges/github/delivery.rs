@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_tells_a_state_or_nothing() {
+    fn a_delivery_maps_to_a_pull_request_state_if_it_has_one() {
         let state = |action, more| read(action, more).unwrap().map(|report| report.state);
         assert_eq!(state("opened", r#","merged":false"#), Some(PullRequestState::Open));
         assert_eq!(state("reopened", r#","merged":null"#), Some(PullRequestState::Open));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_tells_as_of_when_and_which_repository() {
+    fn a_delivery_carries_its_update_time_and_repository_id() {
         let report = read("opened", r#","updated_at":"2026-04-22T18:04:11Z""#).unwrap().unwrap();
         assert_eq!(report.updated_at.unwrap().to_text(), "2026-04-22T18:04:11.000000000+00:00");
         assert_eq!(report.repository, Some(RepositoryId::new(4_711)));

@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_next_page_is_found_among_the_others() {
+    fn the_next_link_is_found_among_other_relations() {
         let issues = "https://api.github.com/repositories/1300192/issues";
         let pages = [(2, "prev"), (4, "next"), (515, "last"), (1, "first")];
         let github = pages.map(|(page, relation)| format!("<{issues}?page={page}>; rel=\"{relation}\"")).join(", ");

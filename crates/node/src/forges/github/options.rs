@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_api_tells_of_the_pull_requests_of_its_host() {
+    fn an_api_address_gives_its_server_and_web_url_or_is_refused() {
         for (api, server, web) in [
             ("https://api.github.com", ("api.github.com", 443), "https://github.com/"),
             ("https://API.acme.ghe.com/", ("api.acme.ghe.com", 443), "https://acme.ghe.com/"),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn repositories_are_of_tenants() {
+    fn repositories_are_configured_per_tenant() {
         let options = GithubOptions {
             tokens: tokens("a:hush,b:hush").unwrap(),
             repositories: repositories(" a:acme/web, a:Acme/* ,c:acme/api,").unwrap(),
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_of_tenants_and_not_shown() {
+    fn secrets_are_per_tenant_and_redacted() {
         let read = secrets(" a:hush:hush , b:two,").unwrap();
         assert_eq!((read[0].1.reveal(), read[1].0.as_str(), read.len()), ("hush:hush", "b", 2));
         assert!(!format!("{read:?}").contains("hush"));

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_tells_when_to_come_back() {
+    fn the_wait_after_a_rate_limit_comes_from_the_response_headers() {
         let primary = |seconds| ResponseClass::Limited(Limit::Primary(Duration::from_secs(seconds)));
         let secondary = |seconds| ResponseClass::Limited(Limit::Secondary(Duration::from_secs(seconds)));
         let (none_left, some_left) = (("x-ratelimit-remaining", "0"), ("x-ratelimit-remaining", "4000"));

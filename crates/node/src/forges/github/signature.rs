@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_signature_is_not_compared() {
+    fn a_malformed_signature_does_not_parse() {
         let digits = "0".repeat(64);
         let wrong = [digits.clone(), format!("sha1={digits}"), format!("sha256={digits}0"), "sha256=".to_owned()];
         for text in

@@ -149,7 +149,7 @@ fn asked(expected: &[(u16, &str)]) -> Vec<(u16, String)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_reported_and_silence_costs_nothing() {
+async fn changes_are_reported_and_unchanged_polls_get_a_304() {
     let (github, ledger) = begin();
     for number in 1..=3 {
         github.set("/repos/acme/web", number, "open", 1);
@@ -199,7 +199,7 @@ async fn the_repository_of_a_queue_is_polled_for_merge_commits_without_any_direc
 }
 
 #[tokio::test(start_paused = true)]
-async fn pages_are_read_up_to_what_was_seen_before() {
+async fn paging_stops_at_pull_requests_that_were_already_seen() {
     let (github, ledger) = begin();
     (1..=399).for_each(|number| github.set("/repos/acme/web", number, "open", 2));
     github.set("/repos/acme/web", 400, "open", 1);
@@ -215,7 +215,7 @@ async fn pages_are_read_up_to_what_was_seen_before() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_named_late_is_asked_for_by_itself() {
+async fn a_pull_request_named_after_the_first_poll_is_fetched_individually() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "open", 1);
     github.set("/repos/acme/web", 2, "merged", 200);
@@ -231,7 +231,7 @@ async fn what_is_named_late_is_asked_for_by_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_listed_is_not_asked_for() {
+async fn an_unlisted_repository_is_not_polled() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "open", 1);
     ledger.name("acme/web", [1]);
@@ -253,7 +253,7 @@ async fn the_last_pull_request_is_found_open_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_state_that_somebody_reported_wrongly_is_put_right() {
+async fn polling_corrects_a_wrongly_reported_state() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "closed", 1);
     first_look().await;
@@ -265,7 +265,7 @@ async fn a_state_that_somebody_reported_wrongly_is_put_right() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn over_its_limit_a_token_rests_until_the_hour_is_over() {
+async fn a_rate_limited_token_pauses_until_the_limit_resets() {
     let (github, ledger) = begin();
     github.world().limit = 2;
     for repository in ["acme/api", "acme/cli", "acme/web"] {
@@ -298,7 +298,7 @@ async fn a_renamed_repository_is_followed_and_keeps_its_address_here() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_seen_is_asked_for_once_an_hour() {
+async fn an_inaccessible_repository_is_polled_once_an_hour() {
     let (github, ledger) = begin();
     ledger.name("acme/web", [1]);
     ledger.name("acme/api", [1]);
@@ -318,7 +318,7 @@ fn times(github: &Github) -> Vec<u64> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn errors_are_waited_out_longer_and_longer() {
+async fn server_errors_are_retried_with_exponential_back_off() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "merged", 0);
     github.world().failing = Some(StatusCode::BAD_GATEWAY);
@@ -353,7 +353,7 @@ async fn pauses_grow_while_requests_come_too_fast() {
 
 /// Once GitHub has ended the version of its API, it answers like this for every repository.
 #[tokio::test(start_paused = true)]
-async fn what_is_gone_is_asked_for_once_an_hour() {
+async fn a_410_response_is_retried_once_an_hour() {
     let (github, ledger) = begin();
     github.world().failing = Some(StatusCode::GONE);
     ledger.name("acme/web", [1]);
@@ -375,7 +375,7 @@ async fn further_pages_are_read_though_github_names_a_host_behind_a_proxy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_github_has_shown_is_known_to_the_ledger_with_its_time() {
+async fn polling_records_the_update_time_even_if_the_state_is_unchanged() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "open", 1);
     ledger.name("acme/web", [1]);
@@ -390,7 +390,7 @@ async fn what_github_has_shown_is_known_to_the_ledger_with_its_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repository_that_took_the_name_of_another_tells_nothing_of_its_pull_requests() {
+async fn a_new_repository_with_a_reused_name_does_not_update_old_pull_requests() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "merged", 0);
     github.set("/repos/acme/web", 2, "merged", 0);
@@ -414,7 +414,7 @@ async fn a_refused_token_is_tried_every_ten_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_github_that_is_away_is_found_again() {
+async fn polling_resumes_after_a_github_outage() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "merged", 0);
     github.world().is_down = true;
@@ -426,7 +426,7 @@ async fn a_github_that_is_away_is_found_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_node_that_leads_asks_and_a_report_is_not_lost() {
+async fn only_the_leader_polls_and_a_failed_report_is_retried() {
     let (github, ledger) = begin();
     github.set("/repos/acme/web", 1, "merged", 0);
     ledger.name("acme/web", [1]);
@@ -469,7 +469,7 @@ async fn ten_thousand_open_pull_requests_are_within_the_limit() {
 }
 
 #[tokio::test]
-async fn a_real_socket_does_as_well() {
+async fn polling_works_over_a_real_tcp_socket() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let authority = listener.local_addr().unwrap().to_string();
     let (github, ledger) = (Github::at(&authority), Ledger::default());

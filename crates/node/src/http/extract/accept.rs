@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wanted_most_comes_first() {
+    fn accepted_media_types_are_sorted_by_quality() {
         for (lines, expected) in [
             (&["*/*;q=0.1, application/json"][..], "application/json */*"),
             (&["text/plain; q=0.5 , Application/JSON;v=1;q=0.8", "a/b;q=0"], "application/json text/plain"),

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_may_expect() {
+    fn conditional_headers_parse_into_write_expectations() {
         let token = Token::parse(TOKEN).unwrap();
         let quoted = format!("\"{TOKEN}\"");
         for (lines, expected) in [
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_may_have_what_there_is() {
+    fn if_none_match_uses_weak_comparison_for_reads() {
         let quoted = format!("\"{TOKEN}\"");
         for (line, expected) in [
             (&*quoted, true),

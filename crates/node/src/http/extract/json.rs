@@ -96,13 +96,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_right_is_read() {
+    fn a_valid_submission_parses() {
         assert!(submission(GOOD.as_bytes()).is_ok());
         assert!(submission(GOOD.replace("]}", r#"],"committed_version":null}"#).as_bytes()).is_ok());
     }
 
     #[test]
-    fn what_is_not_json_is_said_to_be_that() {
+    fn malformed_json_is_refused_as_not_json() {
         for text in ["", " ", "{", "nonsense", "{\"a\":}", "\u{feff}{}", &format!("{GOOD} x"), r#"{"unknown": "#] {
             assert_eq!(refusal(text).0, Kind::NotJson, "{text}");
         }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_names_its_field() {
+    fn an_invalid_field_is_named_in_the_problem() {
         for (from, to, field) in [
             (r#""status":"s","#, "", "status"),
             (r#""status":"s""#, r#""status":"s","status":"s""#, "status"),
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_does_not_tell_back_all_that_was_sent() {
+    fn a_refusal_does_not_echo_a_large_input() {
         let error = submission(format!(r#"{{"{}":1}}"#, "x".repeat(100_000)).as_bytes()).unwrap_err();
         assert!(serde_json::to_vec(&error.problem).unwrap().len() < 2_000);
     }

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_a_node_has_drawn_can_be_sent_back() {
+    fn a_generated_idempotency_key_round_trips_through_its_header() {
         for id in [CommandId::Drawn(7), given("drawn-7")] {
             let told = HeaderMap::from_iter([(IDEMPOTENCY_KEY.clone(), command_id_text(&id))]);
             assert_eq!(command_id(&told).unwrap(), Some(id));
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn acknowledgements_are_a_number() {
+    fn the_ack_header_must_be_a_single_unsigned_number() {
         for (lines, expected) in [(vec![], Some(1)), (vec!["0"], Some(0)), (vec!["3"], Some(3))] {
             assert_eq!(acknowledgements(&headers(&PLIMSOLL_ACK, &lines)).ok(), expected, "{lines:?}");
         }

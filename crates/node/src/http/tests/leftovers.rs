@@ -4,7 +4,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
-/// A node in memory behind a real socket, which is what tells a client that is still sending that nobody reads.
+/// An in-memory node behind a real socket: only a real socket signals to a sending client that the server has stopped reading.
 async fn run_on_socket() -> (std::net::SocketAddr, Running) {
     let held = Arc::new(Notify::new());
     let (api, app, stop) = test_api(&CorsOrigins::None, Arc::clone(&held));
@@ -36,7 +36,7 @@ async fn send_then_read(address: std::net::SocketAddr, head: &str, body: &[u8]) 
 }
 
 #[tokio::test]
-async fn whoever_sends_much_gets_to_read_the_refusal() {
+async fn a_client_that_sends_a_large_body_can_still_read_the_refusal() {
     let (address, _running) = run_on_socket().await;
     let body = vec![b'x'; LARGE];
     let json = "content-type: application/json\r\nconnection: close";
@@ -61,7 +61,7 @@ async fn whoever_sends_much_gets_to_read_the_refusal() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_asks_first_is_refused_at_once() {
+async fn a_request_with_expect_100_continue_is_refused_before_its_body() {
     let running = run(8);
     let began = time::Instant::now();
     let mut connection = running.connection().await;

@@ -84,7 +84,7 @@ fn tenant() -> TenantId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clock_that_is_ahead_for_a_moment_ends_nothing() {
+async fn a_brief_forward_clock_jump_expires_no_package() {
     let node = Node::start().await;
     node.create(10 * MINUTE).await;
     sleep(5 * MINUTE).await;
@@ -98,7 +98,7 @@ async fn a_package_that_has_expired_by_a_wrong_clock_comes_back() {
     let node = Node::start().await;
     node.create(10 * MINUTE).await;
     node.set_ahead(30 * DAY, 75 * MINUTE).await;
-    assert!(!node.is_shown(), "nobody could know that the clock is wrong");
+    assert!(!node.is_shown(), "the node cannot detect that its clock is wrong");
     let (expires_at, reason) = (node.ledger.now().after(DAY), Reason::parse("the clock was wrong").unwrap());
     let change = Retention::Restored { expires_at, reason };
     node.submit(packages::Command::ChangeRetention { package: PACKAGE, change }).await;
@@ -107,7 +107,7 @@ async fn a_package_that_has_expired_by_a_wrong_clock_comes_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_package_waits_for_as_long_as_it_was_kept() {
+async fn expiry_is_delayed_by_a_grace_period_as_long_as_a_short_retention() {
     let node = Node::start().await;
     node.create(10 * MINUTE).await;
     sleep(19 * MINUTE).await;
@@ -138,7 +138,7 @@ async fn a_package_that_cannot_be_read_keeps_no_other_from_expiring() {
 
 /// As after a machine has slept for days: the ledger does not believe the clock yet.
 #[tokio::test(start_paused = true)]
-async fn what_is_kept_for_a_while_is_counted_from_the_later_clock() {
+async fn retention_is_counted_from_the_later_of_wall_clock_and_ledger_clock() {
     let node = Node::start().await;
     let _ = node.ledger.now();
     node.ahead.store(10 * DAY.as_secs(), Ordering::Relaxed);

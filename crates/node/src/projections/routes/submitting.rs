@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_refs_are_asked_for_at_once_and_what_stays_unknown_alone() {
+    fn refs_are_requested_together_and_an_unknown_one_again_individually() {
         let key = |number: usize| RefKey { target_repo: "r".into(), idempotency_key: format!("k-{number}").into() };
         let draft = |number: usize| RefDraft {
             target_repo: "r".to_owned(),

@@ -2,7 +2,7 @@
 
 use super::*;
 
-pub(super) fn keeps_what_was_synced(place: &EngineFolder) {
+pub(super) fn synced_data_survives_reopening(place: &EngineFolder) {
     let engine = place.open();
     fill(engine.as_ref(), &[b"a", b"b"]);
     put(engine.as_ref(), Table::Log, b"a", b"log");
@@ -69,7 +69,7 @@ pub(super) fn a_killed_process_leaves_whole_batches(place: &EngineFolder) {
     }
 }
 
-pub(super) fn occupies_more_as_it_fills(place: &EngineFolder) {
+pub(super) fn disk_usage_grows_with_the_data(place: &EngineFolder) {
     let engine = place.open();
     let before = engine.disk_bytes().unwrap();
     for round in 0..20_u32 {

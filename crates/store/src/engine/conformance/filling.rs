@@ -48,7 +48,7 @@ pub(super) fn a_scan_sees_whole_batches_while_memory_fills(place: &EngineFolder)
 }
 
 /// However long the engine merges meanwhile, it goes on writing its memory out.
-pub(super) fn small_commits_are_written_out_for_ever(place: &EngineFolder) {
+pub(super) fn small_commits_keep_being_flushed(place: &EngineFolder) {
     // Each table of the engine's memory is filled many times.
     let commits = if place.kind.name == FJALL.name { 30_000 } else { 2_000 };
     let engine = place.open();
@@ -64,8 +64,8 @@ pub(super) fn small_commits_are_written_out_for_ever(place: &EngineFolder) {
     engine.check().unwrap();
 }
 
-/// What was synced is there, and it takes writes again.
-pub(super) fn goes_on_once_it_is_opened_anew(place: &EngineFolder) {
+/// Synced data survives reopening, and the engine accepts writes again.
+pub(super) fn accepts_writes_again_after_reopening(place: &EngineFolder) {
     let engine = place.open();
     for round in 0..5_u8 {
         put(engine.as_ref(), Table::Head, &[round], b"synced");

@@ -90,7 +90,7 @@ mod tests {
 
     /// However late the engine lets go of one, and whatever it replaces meanwhile.
     #[test]
-    fn what_was_replaced_is_freed_by_the_thread_and_only_once_the_engine_has_let_go() {
+    fn a_replaced_memtable_is_freed_in_the_background_after_the_engine_drops_it() {
         let (told, freed) = mpsc::channel();
         let table = |number| -> Memtable { Arc::new(Probe(number, told.clone())) };
         let (first, other, second, third) = (table(1), table(2), table(3), table(4));

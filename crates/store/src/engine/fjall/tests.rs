@@ -75,7 +75,7 @@ fn a_memory_table_is_held_until_it_is_replaced_and_freed_in_the_end() {
 }
 
 #[test]
-fn what_the_ledger_commits_outlives_the_process() {
+fn a_ledger_commit_reaches_the_journal_before_any_sync() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("fjall");
     let engine = Fjall::open_for(Plane::Ledger, &directory, EngineOptions { cache_bytes: 1 << 20 }).unwrap();
@@ -88,7 +88,7 @@ fn what_the_ledger_commits_outlives_the_process() {
 /// The worker publishes a number of its own when it has written a table out, and with that all lower ones, also that of a batch of
 /// which half is applied.
 #[test]
-fn half_a_batch_is_shown_to_nobody_whatever_the_worker_publishes() {
+fn a_half_applied_batch_is_invisible_to_readers() {
     let (_folder, engine) = open();
     let mut batch = Batch::default();
     batch.put(Table::Head, b"a".to_vec(), b"whole".to_vec());
@@ -142,7 +142,7 @@ fn commits_wait_for_a_busy_worker_and_do_not_jam_it() {
 }
 
 #[test]
-fn journals_go_though_a_merge_has_dropped_all_that_an_idle_table_had() {
+fn journals_are_deleted_even_if_compaction_has_emptied_an_idle_table() {
     let (_folder, engine) = open();
     let files = engine.files.files().unwrap();
     let commit = |fill: &dyn Fn(&mut Batch)| {
@@ -174,7 +174,7 @@ fn journals_go_though_a_merge_has_dropped_all_that_an_idle_table_had() {
 /// A cache that holds no whole filter stands for a store with many.
 #[test]
 #[cfg(target_os = "linux")]
-fn whether_a_key_is_there_costs_a_few_blocks_however_many_there_are() {
+fn a_lookup_of_a_missing_key_reads_few_blocks_in_a_large_store() {
     const ROWS: u64 = 700_000;
     // By this thread and from files, cached or not.
     let bytes_read = || -> u64 {

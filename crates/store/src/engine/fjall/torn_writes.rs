@@ -173,7 +173,7 @@ mod tests {
 
     /// Also where the rest of the journal is not written yet.
     #[test]
-    fn a_flipped_bit_is_damage_and_cuts_nothing() {
+    fn a_flipped_bit_is_reported_as_damage_and_the_journal_is_not_truncated() {
         for more in [0, 1 << 20] {
             let parent = tempfile::tempdir().unwrap();
             let directory = parent.path().join("fjall");

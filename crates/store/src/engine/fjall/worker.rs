@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_worker_has_stopped_that_has_work_and_changes_nothing() {
+    fn a_worker_with_pending_work_and_no_progress_is_reported_as_stuck() {
         let begun = Instant::now();
         let at = |seconds| begun + Duration::from_secs(seconds);
         let work = Work { sealed: 1, done: 0, bytes: 10 };

@@ -34,7 +34,7 @@ async fn run_until_idle() {
 }
 
 #[tokio::test]
-async fn what_is_written_ahead_is_read_before_it_is_synced() {
+async fn a_write_ahead_entry_is_readable_before_it_is_synced() {
     let (disk, syncs) = slow(&Memory::new());
     disk.write_ahead(1, append(1)).await.unwrap();
     assert_eq!(disk.ledger().log_ends().unwrap().last, Some(blank(1)[0].place));
@@ -50,7 +50,7 @@ async fn what_is_written_ahead_is_read_before_it_is_synced() {
 }
 
 #[tokio::test]
-async fn nothing_is_applied_before_what_was_written_ahead_is_synced() {
+async fn applying_waits_until_write_ahead_entries_are_synced() {
     let memory = Memory::new();
     let (disk, syncs) = slow(&memory);
     disk.write_ahead(1, append(1)).await.unwrap();
@@ -67,7 +67,7 @@ async fn nothing_is_applied_before_what_was_written_ahead_is_synced() {
 }
 
 #[tokio::test]
-async fn whoever_waits_for_a_sync_that_fails_is_told() {
+async fn a_failed_sync_fails_its_waiters_and_later_writes() {
     let memory = Memory::new();
     let (disk, syncs) = slow(&memory);
     disk.write_ahead(1, append(1)).await.unwrap();
@@ -78,7 +78,7 @@ async fn whoever_waits_for_a_sync_that_fails_is_told() {
 }
 
 #[tokio::test]
-async fn all_who_wait_share_a_sync() {
+async fn concurrent_writes_share_one_sync() {
     let memory = Memory::new();
     let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(memory)).unwrap());
     let syncs = Arc::new(Semaphore::new(0));
@@ -99,9 +99,9 @@ async fn all_who_wait_share_a_sync() {
     worked.await.unwrap();
 }
 
-/// Who asks again and again, and gives up each time, leaves no more behind than the queue holds.
+/// A caller that repeatedly submits and cancels leaves at most one full queue behind.
 #[tokio::test]
-async fn what_waits_for_a_full_disk_is_bounded() {
+async fn the_write_queue_is_bounded_while_the_disk_is_full() {
     let writer = LedgerWriter::open(Arc::new(Memory::new())).unwrap();
     let (disk, work) = LedgerDisk::with_room(writer, Arc::new(|| Some(0)));
     assert!(!disk.has_room());

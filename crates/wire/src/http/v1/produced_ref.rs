@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_programs_write_for_nothing_and_for_whole_numbers_is_read() {
+    fn null_fields_and_whole_floats_are_accepted() {
         let read = |text: &str| serde_json::from_str::<ProducedRef>(text);
         let pending =
             r#"{"kind":"pending","target_repo":"a","idempotency_key":"k","number":null,"url":null,"created_at":null}"#;
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_not_a_ref_is_refused() {
+    fn a_malformed_ref_is_refused_with_its_reason() {
         for (text, reason) in [
             (r#"["pending","a","k"]"#, "invalid type: sequence"),
             (r#"{"target_repo":"a","idempotency_key":"k"}"#, "missing field `kind`"),

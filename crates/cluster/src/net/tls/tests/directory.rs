@@ -53,7 +53,7 @@ impl Directory {
 }
 
 #[test]
-fn credentials_tell_what_was_loaded() {
+fn credentials_expose_the_loaded_names_and_expiry_dates() {
     let directory = Directory::new();
     let credentials = directory.load().unwrap();
     assert_eq!(credentials.node().names, ["a.example"]);
@@ -95,7 +95,7 @@ fn a_file_without_certificates_is_named() {
 }
 
 #[test]
-fn a_key_that_is_none_or_another_one_is_refused() {
+fn an_invalid_or_mismatched_key_is_refused() {
     let directory = Directory::new();
     for key in ["", &directory.node.certificate_pem, "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"] {
         directory.put(NODE_KEY_FILE, key);
@@ -150,7 +150,7 @@ fn a_certificate_of_a_node_is_no_ca() {
 }
 
 #[test]
-fn a_description_tells_what_there_is() {
+fn describe_lists_each_certificate_with_its_subject_and_days_left() {
     let directory = Directory::new();
     let description = describe(directory.path(), directory.time.now()).unwrap();
     assert!(description.problem.is_none());
@@ -168,7 +168,7 @@ fn a_description_tells_what_there_is() {
 }
 
 #[test]
-fn a_description_tells_why_a_node_could_not_start_and_tells_the_rest_all_the_same() {
+fn describe_reports_a_load_error_and_still_lists_the_certificates() {
     let directory = Directory::new();
     let late = UnixNanos::new(START + 101 * DAY);
     let description = describe(directory.path(), late).unwrap();

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn while_two_cas_are_believed_nodes_of_both_talk() {
+async fn nodes_of_two_cas_connect_while_both_cas_are_trusted() {
     // The same name for both, as two runs of `plimsoll tls ca` give it.
     let (time, old, new) = (Time::new(), ca("ca"), ca("ca"));
     let a = Peer::with(&[&old, &new], &node_of(&old, "a", 100, time.now()), &time);
@@ -49,7 +49,7 @@ async fn a_connection_outlives_the_certificates_it_began_with() {
 }
 
 #[test]
-fn clones_share_what_was_reloaded() {
+fn clones_see_reloaded_credentials() {
     let (time, ca) = (Time::new(), ca("ca"));
     let peer = Peer::new(&[&ca], "a", &time);
     let clone = peer.tls.clone();
@@ -60,7 +60,7 @@ fn clones_share_what_was_reloaded() {
 }
 
 #[test]
-fn files_that_are_the_same_are_not_taken_up_again() {
+fn reloading_unchanged_files_keeps_the_credentials() {
     let (time, ca) = (Time::new(), ca("ca"));
     let peer = Peer::new(&[&ca], "a", &time);
     let before = peer.tls.current();

@@ -46,7 +46,7 @@ fn an_extension_is_the_same_command_before_and_after_the_end() {
 }
 
 #[test]
-fn a_deleted_package_goes_at_once_and_is_known_for_ever() {
+fn a_deleted_package_is_removed_at_once_and_leaves_a_permanent_tombstone() {
     let mut ledger = Ledger::default();
     assert_eq!(ledger.tell(Command::Delete(PACKAGE)), Err(Refusal::NotThere));
     ledger.tell(create(PACKAGE)).unwrap();

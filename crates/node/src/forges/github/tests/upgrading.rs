@@ -40,7 +40,7 @@ impl Peers for Members {
 }
 
 #[tokio::test(start_paused = true)]
-async fn during_an_upgrade_reports_are_what_they_were() {
+async fn reports_use_the_old_commands_until_all_members_are_upgraded() {
     let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
     tokio::spawn(work.run_as_task(|| std::future::ready(())));
     let (node, are_upgraded) = (NodeId::new(1), Arc::new(AtomicBool::new(false)));

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_of_other_bytes_is_not_sent() {
+    fn a_range_with_a_stale_if_range_gets_the_whole_file() {
         let headers = |known: &str| {
             let range = (header::RANGE, "bytes=2-".parse().unwrap());
             HeaderMap::from_iter([range, (header::IF_RANGE, known.parse().unwrap())])
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_client_has_is_not_sent() {
+    fn if_none_match_recognises_the_current_etag() {
         let has = |known: &str| has(&HeaderMap::from_iter([(header::IF_NONE_MATCH, known.parse().unwrap())]), "\"a\"");
         assert!(has("\"a\"") && has("\"b\", W/\"a\"") && has("*"));
         assert!(!has("\"b\""));

@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn part_of_a_line_is_none() {
+    async fn a_partial_line_is_dropped_when_the_connection_is_reset() {
         let parts =
             [Ok(Bytes::from(line("t-1") + "\n" + &line("t-2"))), Err(std::io::ErrorKind::ConnectionReset.into())];
         let lines = Lines::new(Body::from_stream(stream::iter::<[std::io::Result<Bytes>; 2]>(parts)));

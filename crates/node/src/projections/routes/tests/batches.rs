@@ -113,7 +113,7 @@ async fn a_batch_is_refused_as_a_whole_where_it_cannot_begin() {
 }
 
 #[tokio::test]
-async fn a_client_that_falls_silent_is_told_so() {
+async fn a_stalled_batch_body_gets_a_slow_body_problem() {
     let node = Node::new();
     let (pieces, body) = open_body();
     pieces.send(line("a", "t-1")).unwrap();
@@ -144,7 +144,7 @@ async fn a_node_that_stops_ends_batches() {
 }
 
 #[tokio::test]
-async fn a_line_that_trickles_in_has_its_time() {
+async fn a_line_that_trickles_in_times_out_after_30_seconds() {
     let node = Node::new();
     let (pieces, body) = open_body();
     pieces.send(line("a", "t-1")).unwrap();

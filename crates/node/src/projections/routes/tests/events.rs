@@ -50,7 +50,7 @@ fn told(position: &str) -> String {
 }
 
 #[tokio::test]
-async fn changes_are_told_from_now_on() {
+async fn a_new_stream_starts_at_the_current_position() {
     let node = Node::new();
     node.accept("old", "t-0", "s").await;
     let mut events = Events::open(&node, changes()).await;

@@ -51,7 +51,7 @@ async fn a_wait_ends_in_time() {
 }
 
 #[tokio::test]
-async fn nothing_is_waited_for_that_is_there() {
+async fn a_wait_returns_at_once_if_its_outcome_is_already_known() {
     let node = Node::new();
     let token = node.accept("a", "t-1", "s").await;
     tokio::time::pause();

@@ -28,7 +28,7 @@ async fn a_transition_is_accepted_once() {
 }
 
 #[tokio::test]
-async fn what_contradicts_what_is_known_is_refused() {
+async fn conflicting_transitions_and_refs_are_refused_with_409() {
     let node = Node::new();
     let of = |id: &str, refs: Value| with(transition_of("a", id, "draft"), "produced_refs", refs);
     assert_eq!(node.post(&of("t-1", json!([pending("k")]))).await.status, 201);
@@ -55,7 +55,7 @@ async fn what_contradicts_what_is_known_is_refused() {
 }
 
 #[tokio::test]
-async fn conditions_are_looked_at() {
+async fn posts_honour_if_match_and_if_none_match() {
     let node = Node::new();
     let call = |id: &str, name: &str, value: &str| post(&transition_of("a", id, "s")).header(name, value);
     node.send(call("t-1", "if-match", "*")).await.problem("projection-moved");
@@ -77,7 +77,7 @@ async fn conditions_are_looked_at() {
 }
 
 #[tokio::test]
-async fn more_disks_than_there_are_cannot_be_had() {
+async fn an_ack_above_the_cluster_size_gets_504_and_the_write_is_kept() {
     let node = Node::new();
     for count in ["0", "1"] {
         let call = post(&transition_of("a", &format!("t-{count}"), "s")).header("plimsoll-ack", count);
@@ -93,7 +93,7 @@ async fn more_disks_than_there_are_cannot_be_had() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_read_is_refused() {
+async fn a_malformed_post_is_refused_with_its_specific_problem() {
     let node = Node::new();
     let good = transition_of("a", "t", "s");
     let typed = |content_type: &str| {
@@ -152,7 +152,7 @@ async fn a_refused_token_from_the_future_moves_no_clock() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_body_is_given_up() {
+async fn a_slow_body_times_out_with_408() {
     let (node, _writer) = Node::without_writer(None);
     let never = Body::from_stream(futures_util::stream::pending::<std::io::Result<Bytes>>());
     let answer = node.send(post_text(never)).await;
@@ -200,7 +200,7 @@ async fn each_route_needs_its_scope() {
 }
 
 #[tokio::test]
-async fn a_tenant_sees_its_own_only() {
+async fn a_tenant_sees_only_its_own_artifacts() {
     let node = Node::new();
     node.accept("a", "t", "mine").await;
     node.send(get("/projections/a/cursor").token(OTHER)).await.problem("not-projected");
@@ -210,7 +210,7 @@ async fn a_tenant_sees_its_own_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tenant_has_a_rate() {
+async fn a_tenant_over_its_rate_limit_gets_429() {
     let (node, _writer) = Node::without_writer(rate(1, 1));
     node.send(get("/projections/a/cursor")).await.problem("not-projected");
     let answer = node.send(get("/projections/a/cursor")).await;
