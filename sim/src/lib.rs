@@ -15,6 +15,8 @@
 //! - [`record`], [`timeline`]: the events of a run, and a page that shows them.
 //! - [`shrink`], [`smallest`]: the smallest run that reproduces a failure, and its scenario file.
 
+#![deny(missing_docs)]
+
 pub mod assertions;
 pub mod child_processes;
 pub mod client;

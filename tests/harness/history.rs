@@ -118,7 +118,6 @@ pub struct Copy {
     pub digest: String,
     /// How many facts it has.
     pub facts: u64,
-    /// Its artifacts.
     pub artifacts: BTreeMap<String, Artifact>,
 }
 

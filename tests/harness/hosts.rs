@@ -94,7 +94,6 @@ pub struct Network {
     hub: Namespace,
 }
 
-/// One of its hosts.
 #[derive(Debug)]
 pub struct Host {
     number: u8,

@@ -107,12 +107,10 @@ pub struct Node {
     last: Last,
 }
 
-/// An answer.
 #[derive(Debug, Clone)]
 pub struct Answer {
     /// The HTTP status.
     pub status: u16,
-    /// The headers.
     pub headers: HeaderMap,
     /// The body, as text.
     pub text: String,
@@ -340,12 +338,10 @@ impl Node {
         self.client.send(method, path, headers, body)
     }
 
-    /// A GET.
     pub fn get(&self, path: &str) -> Answer {
         self.send("GET", path, &[], &[])
     }
 
-    /// Posts a transition.
     pub fn post(&self, transition: &Value) -> Answer {
         self.post_with(transition, &[])
     }
@@ -373,7 +369,6 @@ impl Node {
         self.send("POST", "/projections/transitions/batch", &headers, lines.as_bytes())
     }
 
-    /// The process.
     #[must_use]
     pub fn process_id(&self) -> u32 {
         self.process.id()

@@ -17,7 +17,6 @@ pub fn real() -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("each line is a transition")).collect()
 }
 
-/// A transition of an artifact.
 #[must_use]
 pub fn transition(artifact: &str, id: &str, status: &str, refs: &[Value]) -> Value {
     json!({ "artifact_id": artifact, "transition_id": id, "status": status, "produced_refs": refs })

@@ -96,7 +96,6 @@ impl Trunk {
         self.clock.get_or_init(|| Clock::new(&self.path("clock")))
     }
 
-    /// Kills a node.
     pub fn kill_node(&mut self, number: usize) {
         self.nodes[number].take().expect("the node runs").kill();
     }

@@ -39,10 +39,7 @@ pub(crate) enum Failure {
         detail: String,
     },
     /// What the user names is not there.
-    Missing {
-        /// What.
-        detail: String,
-    },
+    Missing { detail: String },
     /// The commit that a script waits for is red.
     Red {
         /// Why.

@@ -39,6 +39,8 @@
 //! # }
 //! ```
 
+#![deny(missing_docs)]
+
 mod attempt_order;
 mod attempts;
 mod backup;

@@ -125,7 +125,6 @@ impl BlobStore {
     }
 
     /// The store of a node without a cluster.
-    #[must_use]
     pub fn alone(blobs: Blobs) -> Self {
         let (uploads, fetches, transfers) = (Arc::default(), Arc::default(), Arc::default());
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
@@ -138,7 +137,6 @@ impl BlobStore {
     }
 
     /// How many damaged files were found on this node's disk since its start.
-    #[must_use]
     pub fn damaged(&self) -> u64 {
         self.blobs.damaged()
     }
@@ -155,7 +153,6 @@ impl BlobStore {
     }
 
     /// Starts writing a new blob to the local disk. Call [`BlobStore::replicate`] afterwards.
-    #[must_use]
     pub fn receive(&self, tenant: &TenantId) -> Receiving {
         Receiving::begin(self.blobs.clone(), tenant.clone())
     }

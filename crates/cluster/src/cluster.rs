@@ -79,7 +79,6 @@ impl Cluster {
     }
 
     /// Starts to serve this node's files to its peers, and to keep `copies` replicas of each.
-    #[must_use]
     pub fn keep_blobs(&self, blobs: Blobs, copies: usize) -> BlobStore {
         // A node does this only once.
         let _ = self.context.blobs.set(blobs.clone());
@@ -104,7 +103,6 @@ impl Cluster {
 
     /// Makes followers acknowledge without delay until the result is dropped. Call it before a write that will wait for other
     /// members, because the write may be sent as soon as it is durable.
-    #[must_use]
     pub fn awaiting(&self) -> Awaiting {
         Awaiting::begin(&self.context)
     }
@@ -135,7 +133,6 @@ impl Cluster {
     }
 
     /// Whether this node may purge retired artifacts now.
-    #[must_use]
     pub fn may_purge(&self) -> bool {
         horizon::may_purge(&self.context)
     }
@@ -156,7 +153,6 @@ impl Cluster {
     }
 
     /// When the first of this node's certificates expires. `None` without TLS.
-    #[must_use]
     pub fn certificates_end(&self) -> Option<UnixNanos> {
         match &self.context.dialer.security {
             Security::Plain => None,

@@ -33,7 +33,6 @@ pub struct Counters {
     pub refs_repaired: Count,
 }
 
-/// A counter.
 #[derive(Debug, Default)]
 pub struct Count(AtomicU64);
 
@@ -42,7 +41,6 @@ impl Count {
         self.0.fetch_add(number as u64, Ordering::Relaxed);
     }
 
-    /// Its value.
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }

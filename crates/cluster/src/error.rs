@@ -16,10 +16,7 @@ pub enum ClusterError {
         "the peer port listens on {address}, which other machines can reach, and has no certificates: give --tls DIR \
          (see `plimsoll tls`), or a loopback address"
     )]
-    Unprotected {
-        /// The address.
-        address: SocketAddr,
-    },
+    Unprotected { address: SocketAddr },
     /// The node has no address to advertise.
     #[error("the peer port listens on all addresses: give --advertise HOST:PORT, the address at which peers reach it")]
     Nowhere,

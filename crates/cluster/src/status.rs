@@ -74,13 +74,11 @@ pub struct Freshness {
 
 impl Cluster {
     /// This node's roster entry.
-    #[must_use]
     pub fn here(&self) -> &Member {
         self.context.roster.here()
     }
 
     /// What this node is doing.
-    #[must_use]
     pub fn state(&self) -> NodeState {
         let context = &self.context;
         if context.lifecycle.is_leaving() {
@@ -101,7 +99,6 @@ impl Cluster {
     }
 
     /// Every other member, by node id; those that are gone last.
-    #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {
         let mut members: Vec<_> =
             self.context.roster.view(|peers| peers.values().map(|peer| status(&self.context, peer)).collect());
@@ -110,7 +107,6 @@ impl Cluster {
     }
 
     /// How stale a read at this node may be.
-    #[must_use]
     pub fn freshness(&self) -> Freshness {
         let silence = self.context.options.pulse * HEARTBEATS_MISSED_MAX;
         if self.context.lifecycle.awaits_contact() {
@@ -141,51 +137,42 @@ impl Cluster {
     }
 
     /// Counts the members, including this node.
-    #[must_use]
     pub fn size(&self) -> u32 {
         self.context.roster.size()
     }
 
     /// Whether this node is new, and still waits for its seeds. It must refuse writes, because read repair at other nodes would not
     /// ask it. If no seed answers, it continues alone after a while.
-    #[must_use]
     pub fn awaits_seeds(&self) -> bool {
         !self.context.lifecycle.is_ready() && self.context.lifecycle.awaits_contact()
     }
 
     /// Whether this node knows a member, or has heard from all its seeds. Otherwise there may be a whole cluster that it cannot
     /// reach.
-    #[must_use]
     pub fn knows_members(&self) -> bool {
         self.context.seeds.have_all_answered() || !self.context.roster.is_empty()
     }
 
     /// Whether this node has caught up with its peers.
-    #[must_use]
     pub fn is_ready(&self) -> bool {
         self.context.lifecycle.is_ready()
     }
 
     /// The counters of this node's traffic with its peers.
-    #[must_use]
     pub fn counts(&self) -> &Counters {
         &self.context.counters
     }
 
-    /// The name of the cluster.
-    #[must_use]
     pub fn name(&self) -> &ClusterName {
         &self.context.options.cluster
     }
 
     /// The id, which distinguishes clusters with the same name.
-    #[must_use]
     pub fn id(&self) -> ClusterId {
         self.context.identity.id()
     }
 
     /// Why a seed refuses this node, if one does. Another seed may have admitted it.
-    #[must_use]
     pub fn seed_refusal(&self) -> Option<String> {
         let (seed, why) = self.context.seeds.refusal()?;
         let way_out = if self.size() == 1 && self.context.has_data() {
@@ -198,25 +185,20 @@ impl Cluster {
     }
 
     /// Whether a seed refuses this node, and none has admitted it.
-    #[must_use]
     pub fn is_refused_by_seeds(&self) -> bool {
         self.context.seeds.refusal().is_some() && self.size() == 1
     }
 
     /// Counts the members that follow this node's feed directly, and so acknowledge its writes, including this node.
-    #[must_use]
     pub fn acknowledging_members(&self) -> u32 {
         self.context.roster.count_members(|peer| peer.outgoing_feeds > 0)
     }
 
     /// For how long no member has acknowledged this node's feed. `None` if one does, or if the node is the only member.
-    #[must_use]
     pub fn unacknowledged_for(&self) -> Option<Duration> {
         lock(&self.context.acks.missing_since).map(|since| since.elapsed())
     }
 
-    /// This node.
-    #[must_use]
     pub fn node(&self) -> NodeId {
         self.context.node()
     }

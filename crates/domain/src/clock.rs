@@ -38,19 +38,16 @@ pub struct DriftExceeded {
 
 impl Clock {
     /// The clock of `node`, resumed from a stored high-water mark (the epoch for a new node).
-    #[must_use]
     pub const fn resume(node: NodeId, high_water: UnixNanos, drift_max: Duration) -> Self {
         Self { node, high_water, drift_max }
     }
 
     /// The node it issues timestamps for.
-    #[must_use]
     pub const fn node(&self) -> NodeId {
         self.node
     }
 
     /// The greatest time issued or observed. It has to be stored with the stamped facts.
-    #[must_use]
     pub const fn high_water(&self) -> UnixNanos {
         self.high_water
     }

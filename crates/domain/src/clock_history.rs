@@ -35,7 +35,6 @@ impl ClockHistory {
     }
 
     /// The latest time that has been past for this long, which is at most [`REMEMBERED_FOR`]. `None` until the readings go back that far.
-    #[must_use]
     pub fn past_for(&self, duration: Duration) -> Option<UnixNanos> {
         let (now, _) = self.readings.back()?;
         let from = now.checked_sub(duration).filter(|from| self.since.is_some_and(|since| since <= *from))?;

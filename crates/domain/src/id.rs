@@ -20,7 +20,6 @@ pub enum TextRule {
     /// A control character (Unicode category Cc).
     #[error("must not contain control characters; there is U+{code:04X} at byte {at}")]
     Control {
-        /// The character.
         code: u32,
         /// Its byte offset.
         at: usize,
@@ -28,7 +27,6 @@ pub enum TextRule {
     /// A character outside printable ASCII (0x20 to 0x7e).
     #[error("must be printable ASCII; there is U+{code:04X} at byte {at}")]
     NotPrintableAscii {
-        /// The character.
         code: u32,
         /// Its byte offset.
         at: usize,
@@ -36,7 +34,6 @@ pub enum TextRule {
     /// A character that the name of a tenant, a region or a cluster may not have.
     #[error("must consist of a-z, 0-9, '-', '_' and '.'; there is U+{code:04X} at byte {at}")]
     NotName {
-        /// The character.
         code: u32,
         /// Its byte offset.
         at: usize,

@@ -4,8 +4,6 @@
 macro_rules! text_accessors {
     ($name:ident) => {
         impl $name {
-            /// The text.
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -63,13 +61,10 @@ macro_rules! number_newtype {
 
         impl $name {
             /// Wraps a number.
-            #[must_use]
             pub const fn new(number: u64) -> Self {
                 Self(number)
             }
 
-            /// The number.
-            #[must_use]
             pub const fn number(self) -> u64 {
                 self.0
             }
@@ -113,13 +108,11 @@ macro_rules! hash_newtype {
 
         impl $name {
             /// Wraps the bytes of a hash.
-            #[must_use]
             pub const fn new(bytes: [u8; 32]) -> Self {
                 Self(bytes)
             }
 
             /// The bytes of the hash.
-            #[must_use]
             pub const fn bytes(&self) -> &[u8; 32] {
                 &self.0
             }

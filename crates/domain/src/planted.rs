@@ -29,7 +29,6 @@ macro_rules! bugs {
             pub const ALL: [Self; [$($name),*].len()] = [$(Self::$bug),*];
 
             /// The bug's stable name.
-            #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$bug => $name,)*
@@ -136,14 +135,12 @@ impl FromStr for Bug {
 
 /// Whether a bug is planted.
 #[cfg(feature = "planted")]
-#[must_use]
 pub fn has(bug: Bug) -> bool {
     PLANTED.has(bug)
 }
 
 /// Whether a bug is planted: none ever is.
 #[cfg(not(feature = "planted"))]
-#[must_use]
 pub const fn has(_: Bug) -> bool {
     false
 }

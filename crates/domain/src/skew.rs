@@ -32,14 +32,12 @@ pub struct Skew(pub i64);
 
 impl Skew {
     /// How far a wall clock is ahead of a steady clock.
-    #[must_use]
     pub fn between(wall: UnixNanos, steady: SteadyNanos) -> Self {
         let limit = if wall.get() > steady.0 { i64::MAX } else { i64::MIN };
         Self(wall.get().checked_signed_diff(steady.0).unwrap_or(limit))
     }
 
     /// The distance between the clocks.
-    #[must_use]
     pub const fn abs(self) -> Duration {
         Duration::from_nanos(self.0.unsigned_abs())
     }
@@ -66,7 +64,6 @@ pub struct Moment {
 
 impl Moment {
     /// An upper bound of the time since an earlier moment: a forward jump of the wall clock counts, because it may be a suspend.
-    #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         let suspended = (self.wall_ahead - earlier.wall_ahead).max(Skew(0));
         Duration::from_nanos(self.steady.0.saturating_sub(earlier.steady.0)) + suspended.abs()
@@ -86,7 +83,6 @@ impl Offset {
     /// Converts a reading of the peer's clock to the earliest steady time at which it can have been taken.
     ///
     /// Returns `None` if that is in the future: the peer's clock was set after this offset was measured.
-    #[must_use]
     pub fn to_steady(self, reading: UnixNanos, now: SteadyNanos) -> Option<SteadyNanos> {
         let error = u64::try_from(self.error.as_nanos()).ok()?;
         let steady = reading.get().checked_sub_signed(self.skew.0)?.checked_sub(error)?;
@@ -109,7 +105,6 @@ pub struct RoundTrip {
 
 impl RoundTrip {
     /// The measured offset, or `None` if a clock was set during the exchange.
-    #[must_use]
     pub fn offset(self) -> Option<Offset> {
         let [sent, received, answered, returned] =
             [self.sent.0, self.received.get(), self.answered.get(), self.returned.0].map(i128::from);
@@ -139,7 +134,6 @@ impl ClockFilter {
     }
 
     /// The latest of the samples with the shortest round trip.
-    #[must_use]
     pub fn best(&self) -> Option<Offset> {
         self.readings.iter().rev().min_by_key(|offset| offset.error).copied()
     }
@@ -172,7 +166,6 @@ impl SuspendDetector {
     }
 
     /// Whether this time is after the latest suspend.
-    #[must_use]
     pub fn is_since(&self, steady: SteadyNanos) -> bool {
         self.suspended_after.is_none_or(|suspended_after| steady > suspended_after)
     }
@@ -180,7 +173,6 @@ impl SuspendDetector {
 
 /// How far the clocks of one's peers are ahead of one's own, in the median; of an even number the nearer of the two in the
 /// middle. `None` with fewer than [`JUDGES_MIN`].
-#[must_use]
 pub fn median(mut offsets: Vec<Skew>) -> Option<Skew> {
     if offsets.len() < JUDGES_MIN {
         return None;
@@ -194,7 +186,6 @@ pub fn median(mut offsets: Vec<Skew>) -> Option<Skew> {
 }
 
 /// Whether a node with this median offset must fence its writes.
-#[must_use]
 pub fn is_off(median: Skew, drift_max: Duration) -> bool {
     median.abs() > drift_max && !planted::has(Bug::FenceOff)
 }

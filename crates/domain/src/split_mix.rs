@@ -13,7 +13,6 @@ pub struct SplitMix64(AtomicU64);
 
 impl SplitMix64 {
     /// Starts the sequence of this seed.
-    #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(AtomicU64::new(seed))
     }
@@ -25,7 +24,6 @@ impl SplitMix64 {
 }
 
 /// Hashes a number, so that each bit of the input affects all bits of the output.
-#[must_use]
 pub const fn mix(bits: u64) -> u64 {
     let bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

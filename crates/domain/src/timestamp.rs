@@ -23,13 +23,11 @@ impl UnixNanos {
     pub const TEXT_BYTES: usize = 35;
 
     /// That many nanoseconds after the epoch.
-    #[must_use]
     pub const fn new(nanos: u64) -> Self {
         Self(nanos)
     }
 
     /// The number of nanoseconds.
-    #[must_use]
     pub const fn get(self) -> u64 {
         self.0
     }
@@ -41,13 +39,11 @@ impl UnixNanos {
     }
 
     /// The time since `earlier`, or zero if that is later.
-    #[must_use]
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 
     /// The text, RFC 3339 with always nine fraction digits and `+00:00`: texts sort, byte by byte, as times do.
-    #[must_use]
     pub fn to_text(self) -> String {
         let mut text = Vec::with_capacity(Self::TEXT_BYTES);
         self.write_text(&mut text);
@@ -55,13 +51,11 @@ impl UnixNanos {
     }
 
     /// Reads a time exactly as [`UnixNanos::to_text`] writes it; `None` for anything else.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::parse_text(text.as_bytes())
     }
 
     /// Reads a time as people and programs write it: RFC 3339, with any offset. `None` also for what is outside of what can be told.
-    #[must_use]
     pub fn from_rfc3339(text: &str) -> Option<Self> {
         let time = OffsetDateTime::parse(text.trim(), &Rfc3339).ok()?;
         u64::try_from(time.unix_timestamp_nanos()).ok().map(Self)
@@ -132,7 +126,6 @@ impl fmt::Debug for UnixNanos {
 /// No node issues two readings with the same time, so no two readings are equal unless they are the same one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp {
-    /// The time.
     pub time: UnixNanos,
     /// The node that issued it.
     pub node: NodeId,

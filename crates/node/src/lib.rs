@@ -14,6 +14,8 @@
 //! There is no global state, so any number of nodes run in one process. The node does not know how the process logs,
 //! which signals it takes, or what its runtime is: that is its owner's.
 
+#![deny(missing_docs)]
+
 mod app;
 mod backup;
 mod cluster;

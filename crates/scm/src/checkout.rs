@@ -67,7 +67,6 @@ pub struct Checkout {
 impl Checkout {
     /// Touches neither the network nor the disk. Only one checkout at a time may use `folder`. `token_file` contains `token` or
     /// `user:token` for an https URL, and is read at each update.
-    #[must_use]
     pub fn new(location: &str, folder: PathBuf, token_file: Option<PathBuf>) -> Self {
         let folder = path::absolute(&folder).unwrap_or(folder);
         Self { remote: Remote::new(location, token_file), git_dir: GitDir::new(folder.join(".git")), folder }

@@ -34,7 +34,6 @@ enum Extent {
 impl Git {
     /// Touches neither the network nor the disk. The folder `mirror` belongs to this value alone, which may empty it at any time.
     /// `token_file` contains `token` or `user:token` for an https URL, and is read at each call.
-    #[must_use]
     pub fn new(location: &str, mirror: PathBuf, token_file: Option<PathBuf>) -> Self {
         Self { remote: Remote::new(location, token_file), mirror: GitDir::new(mirror) }
     }

@@ -273,7 +273,6 @@ impl IncomingBlob {
     }
 
     /// How many have come.
-    #[must_use]
     pub const fn size(&self) -> u64 {
         self.size
     }

@@ -57,7 +57,6 @@ impl EngineKind {
     pub const ALL: [Self; 3] = [Self::Fjall, Self::Redb, Self::Sled];
 
     /// Its name: in the configuration, and of its folder.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Fjall => "fjall",
@@ -99,14 +98,10 @@ impl FromStr for EngineKind {
 pub enum DirectoryError {
     /// Another process has it open.
     #[error("{} is in use by another process: stop that one, or give this one a data directory of its own", path.display())]
-    InUse {
-        /// The directory.
-        path: PathBuf,
-    },
+    InUse { path: PathBuf },
     /// It was made with another engine.
     #[error("{} holds a {found} store: start with --engine {found}, or give another data directory", path.display())]
     OtherEngine {
-        /// The directory.
         path: PathBuf,
         /// The engine it was made with.
         found: EngineKind,
@@ -116,7 +111,6 @@ pub enum DirectoryError {
              data directory",
         path.display(), marked.unwrap_or_default(), found(*reached))]
     Lost {
-        /// The directory.
         path: PathBuf,
         /// How far the store had come when it was opened or closed last.
         marked: Option<u64>,
@@ -128,18 +122,14 @@ pub enum DirectoryError {
     Io {
         /// The directory, or the file in it.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: io::Error,
     },
     /// The engine refuses.
     #[error("cannot open the {kind} store in {}: {source}", path.display())]
     Engine {
-        /// The directory.
         path: PathBuf,
-        /// The engine.
         kind: EngineKind,
-        /// The cause.
         #[source]
         source: EngineError,
     },
@@ -254,19 +244,16 @@ impl Directory {
     }
 
     /// The engine a directory was made with; `None` for an empty one.
-    #[must_use]
     pub fn kind_of(path: &Path) -> Option<EngineKind> {
         EngineKind::ALL.into_iter().find(|kind| path.join(kind.name()).is_dir())
     }
 
     /// The engine it was made with.
-    #[must_use]
     pub const fn kind(&self) -> EngineKind {
         self.kind
     }
 
     /// Bytes the file system has left for an ordinary user; `None` if unknown.
-    #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         free_bytes(&self.path)
     }
@@ -285,7 +272,6 @@ impl Directory {
     }
 
     /// Where it is.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -67,16 +67,13 @@ pub enum Table {
 /// Each plane has an engine of its own, with tables of its own.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Plane {
-    /// The projections.
     #[default]
     Projection,
-    /// The ledger.
     Ledger,
 }
 
 impl Plane {
     /// Its tables, in the order of their numbers.
-    #[must_use]
     pub const fn tables(self) -> &'static [Table] {
         let (projection, ledger) = Table::EVERY.split_at(Table::ALL.len());
         match self {
@@ -123,7 +120,6 @@ impl Table {
     }
 
     /// The table's number, as it is on disk.
-    #[must_use]
     pub const fn number(self) -> u8 {
         self as u8
     }
@@ -165,7 +161,6 @@ impl Batch {
     }
 
     /// What the batch does to a key: nothing (`None`), remove it (`Some(None)`), or set it.
-    #[must_use]
     pub fn get(&self, table: Table, key: &[u8]) -> Option<Option<&[u8]>> {
         self.tables[table.index()].get(key).map(Option::as_deref)
     }
@@ -181,13 +176,11 @@ impl Batch {
     }
 
     /// The number of keys the batch touches.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.tables.iter().map(BTreeMap::len).sum()
     }
 
     /// Whether the batch touches nothing.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -227,33 +220,28 @@ pub struct KeyRange {
 
 impl KeyRange {
     /// Every key that begins with `prefix`.
-    #[must_use]
     pub fn prefix(prefix: &[u8]) -> Self {
         Self { start: Bound::Included(prefix.to_vec()), end: after_prefix(prefix) }
     }
 
     /// `key`, and every greater one.
-    #[must_use]
     pub fn from_key(key: Vec<u8>) -> Self {
         Self { start: Bound::Included(key), end: Bound::Unbounded }
     }
 
     /// Every key that begins with `prefix` and is greater than `key`, if one is given.
-    #[must_use]
     pub fn prefix_after(prefix: &[u8], key: impl Into<Option<Vec<u8>>>) -> Self {
         let start = key.into().map_or_else(|| Bound::Included(prefix.to_vec()), Bound::Excluded);
         Self { start, end: after_prefix(prefix) }
     }
 
     /// Every key that begins with `prefix` and is less than `key`, if one is given.
-    #[must_use]
     pub fn prefix_before(prefix: &[u8], key: impl Into<Option<Vec<u8>>>) -> Self {
         let end = key.into().map_or_else(|| after_prefix(prefix), Bound::Excluded);
         Self { start: Bound::Included(prefix.to_vec()), end }
     }
 
     /// Every key that begins with `prefix` and is not greater than `key`.
-    #[must_use]
     pub fn prefix_to(prefix: &[u8], key: Vec<u8>) -> Self {
         Self { start: Bound::Included(prefix.to_vec()), end: Bound::Included(key) }
     }

@@ -20,22 +20,13 @@ pub enum ReadError {
     Record(#[from] RecordError),
     /// An index points to a fact that is missing from the log, or to another one.
     #[error("the store is damaged: the entry with sequence {sequence} is missing")]
-    Dangling {
-        /// The place.
-        sequence: u64,
-    },
+    Dangling { sequence: u64 },
     /// The refs of an artifact are not those its projection was folded from.
     #[error("the store is damaged: the refs of artifact {artifact:?} do not match their digest")]
-    RefsDoNotMatch {
-        /// The artifact.
-        artifact: String,
-    },
+    RefsDoNotMatch { artifact: String },
     /// Writes came faster than the parts of the artifact could be read. Try again.
     #[error("artifact {artifact:?} changes faster than it can be read")]
-    Busy {
-        /// The artifact.
-        artifact: String,
-    },
+    Busy { artifact: String },
     /// The store failed before what was read became durable; it must not be shown yet.
     #[error("the latest state is not on the disk yet: {0}")]
     Failed(StoreFailure),
@@ -108,12 +99,7 @@ pub enum WriteError {
     NotProjected,
     /// The tenant is at its quota. Nothing was stored.
     #[error("the tenant is at its quota of {limit} {unit}")]
-    QuotaExceeded {
-        /// The quota.
-        limit: u64,
-        /// Its unit.
-        unit: &'static str,
-    },
+    QuotaExceeded { limit: u64, unit: &'static str },
     /// An earlier transition of the artifact was refused, and its series keeps their order. Nothing was stored.
     #[error("an earlier transition of its artifact was refused, and would come after this one when it is sent again")]
     HeldBack,

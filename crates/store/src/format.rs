@@ -26,19 +26,13 @@ pub enum FormatError {
         "the data directory has format {found}, and this version reads formats up to {CURRENT}: use the \
          version that wrote it, or a newer one"
     )]
-    Newer {
-        /// Its format.
-        found: u64,
-    },
+    Newer { found: u64 },
     /// It was written before the first release. Nothing was changed.
     #[error(
         "the data directory has format {found}, and this version reads format {CURRENT}: run `plimsoll migrate` of \
          release b26285b on it, then start this version"
     )]
-    Older {
-        /// Its format.
-        found: u64,
-    },
+    Older { found: u64 },
     /// Its format or its identity is missing. Nothing was changed.
     #[error("the data directory is damaged: it has data, but neither the format nor the id of its node")]
     Unlabelled,
@@ -60,14 +54,11 @@ impl From<RecordError> for FormatError {
 }
 
 impl Format {
-    /// The number.
-    #[must_use]
     pub const fn number(self) -> u64 {
         self.0
     }
 
     /// Whether a migration is needed before anything is written: never, as this version opens no older format.
-    #[must_use]
     pub const fn is_old(self) -> bool {
         self.0 < CURRENT
     }

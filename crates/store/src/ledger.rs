@@ -72,15 +72,11 @@ pub enum LedgerError {
     Closed,
     /// It was written by a newer version.
     #[error("the ledger has format {found}, and this version reads format {FORMAT}: use the newer version again")]
-    Newer {
-        /// The format.
-        found: u64,
-    },
+    Newer { found: u64 },
 }
 
 impl LedgerError {
     /// Whether something was met that a newer version has written: nothing after it may be applied by this one.
-    #[must_use]
     pub const fn is_newer(&self) -> bool {
         matches!(self, Self::Event(EventError::UnknownType(_)) | Self::Record(RecordError::Unknown { .. }))
     }

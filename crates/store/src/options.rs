@@ -28,7 +28,6 @@ pub struct Options {
     pub tenant_bytes_max: u64,
     /// Below this many free bytes on the data disk no write is taken.
     pub reserve_bytes: u64,
-    /// The wall clock.
     pub wall_clock: WallClock,
     /// The room on the data disk.
     pub free_bytes: FreeBytes,
@@ -36,7 +35,6 @@ pub struct Options {
 
 impl Options {
     /// Small caches and no limits: for offline tools, and as a base for other options.
-    #[must_use]
     pub fn unlimited(wall_clock: WallClock) -> Self {
         Self {
             drift_max: Duration::from_millis(500),

@@ -102,7 +102,6 @@ impl Fixture {
         self.post(draft).await.unwrap()
     }
 
-    /// A page of all facts after a position.
     async fn facts(&self, after: Position) -> Option<FactPage> {
         self.projections.facts(after, usize::MAX, |_, _| true).await.unwrap()
     }

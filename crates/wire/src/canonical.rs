@@ -27,7 +27,6 @@ pub enum Value {
     Boolean(bool),
     /// At most [`INTEGER_MAX`] from 0.
     Integer(i64),
-    /// A text.
     Text(String),
     /// Values in order.
     List(Vec<Value>),
@@ -65,8 +64,6 @@ pub enum NotCanonical {
 }
 
 impl Value {
-    /// A map of the fields that are there.
-    #[must_use]
     pub fn map<const FIELDS: usize>(fields: [(&str, Option<Self>); FIELDS]) -> Self {
         let fields = fields.into_iter();
         Self::Map(fields.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
@@ -76,14 +73,12 @@ impl Value {
     ///
     /// # Panics
     /// If it is over [`INTEGER_MAX`]: nothing was counted that far.
-    #[must_use]
     pub fn count(number: u64) -> Self {
         let integer = i64::try_from(number).ok().filter(|integer| *integer <= INTEGER_MAX);
         Self::Integer(integer.expect("a count is below 2^53"))
     }
 
     /// The bytes, as CBOR.
-    #[must_use]
     pub fn to_cbor(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         cbor::write(self, &mut bytes);
@@ -91,13 +86,11 @@ impl Value {
     }
 
     /// The CBOR header of a list: its values follow one by one.
-    #[must_use]
     pub fn list_head(values: u64) -> Vec<u8> {
         cbor::head(cbor::LIST, values)
     }
 
     /// The CBOR header of a map: each name is followed by its value, and shorter names come first.
-    #[must_use]
     pub fn map_head(fields: u64) -> Vec<u8> {
         cbor::head(cbor::MAP, fields)
     }
@@ -108,7 +101,6 @@ impl Value {
     }
 
     /// The text, as JSON.
-    #[must_use]
     pub fn to_json(&self) -> String {
         let mut text = String::new();
         json::write(self, &mut text);

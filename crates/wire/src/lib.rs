@@ -14,8 +14,10 @@
 
 pub mod backup;
 pub mod canonical;
+#[deny(missing_docs)]
 pub mod http;
 pub mod manifest;
 pub mod peer;
+#[deny(missing_docs)]
 pub mod problem;
 pub mod record;

@@ -28,7 +28,6 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-/// The newest.
 pub const NEWEST: u16 = 11;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
@@ -90,12 +89,7 @@ pub enum FrameError {
     Trailing(usize),
     /// A field breaks a rule.
     #[error("the frame's {field} {rule}")]
-    Field {
-        /// The field.
-        field: &'static str,
-        /// The rule.
-        rule: String,
-    },
+    Field { field: &'static str, rule: String },
     /// A compressed page cannot be read.
     #[error("the page cannot be decompressed: {0}")]
     Compressed(String),
@@ -135,7 +129,6 @@ pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, frame: &[u8]) -> Result
 ///
 /// # Panics
 /// If it has no fixed shape, as a sequence of unknown length.
-#[must_use]
 pub fn encode_bare(body: &impl Serialize) -> Vec<u8> {
     bincode::serde::encode_to_vec(body, configuration()).expect("what is carried has a known shape")
 }

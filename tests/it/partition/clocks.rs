@@ -42,7 +42,6 @@ impl Scene {
         Some(Self { cluster, history: History::default(), posted: AtomicU32::new(0) })
     }
 
-    /// Posts to an artifact.
     fn post(&self, number: u8, artifact: &str) -> Outcome {
         let id = format!("{artifact}-{}", self.posted.fetch_add(1, Ordering::SeqCst));
         post(&self.cluster, &self.history, number, &transition(artifact, &id, &format!("s-{id}"), &[]))

@@ -19,7 +19,6 @@ pub(crate) struct Nodes {
     running: Vec<Option<Node>>,
 }
 
-/// A new directive.
 pub(crate) const DIRECTIVES: Kind = Kind {
     is_http2: false,
     request: |node, number| {

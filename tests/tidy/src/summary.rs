@@ -10,7 +10,6 @@ use crate::Trouble;
 pub struct Outcome {
     /// The name of the step.
     pub name: &'static str,
-    /// Its result.
     pub result: Result<(), Trouble>,
     /// Its wall time.
     pub took: Duration,
@@ -40,7 +39,6 @@ impl Outcome {
 /// A whole run.
 #[derive(Debug)]
 pub struct Summary {
-    /// Its steps.
     pub outcomes: Vec<Outcome>,
     /// The tests that could not run, each with its reason.
     pub tests_not_run: Vec<String>,

@@ -106,7 +106,6 @@ pub(crate) struct Comparison {
 /// One bar, and where the node stands.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Row {
-    /// The bar.
     #[serde(flatten)]
     pub(crate) bar: Bar,
     /// The node's median.

@@ -32,7 +32,6 @@ pub(crate) trait Exchange {
 pub(crate) struct Answer<'a> {
     /// Its HTTP status.
     pub(crate) status: u16,
-    /// Its body.
     pub(crate) body: &'a [u8],
     /// Its length in bytes, head and body.
     pub(crate) received: usize,

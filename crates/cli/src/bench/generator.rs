@@ -25,9 +25,7 @@ use crate::failure::Unreachable;
 /// A run to be made.
 #[derive(Debug, Clone)]
 pub(crate) struct Run {
-    /// The server.
     pub(crate) target: Arc<Target>,
-    /// The requests.
     pub(crate) plan: Arc<Plan>,
     /// How they are offered.
     pub(crate) load: Load,
@@ -48,7 +46,6 @@ pub(crate) struct Run {
 /// What a run has measured.
 #[derive(Debug)]
 pub(crate) struct Measurement {
-    /// The counts.
     pub(crate) statistics: Statistics,
     /// From the first recorded request's due time to the end of the window or the last answer, whichever is later.
     pub(crate) elapsed: Duration,

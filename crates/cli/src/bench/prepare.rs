@@ -22,9 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The artifacts to be there.
 #[derive(Debug, Clone)]
 pub(crate) struct Preparation {
-    /// The server.
     pub(crate) target: Arc<Target>,
-    /// Their names.
     pub(crate) names: Names,
     /// How many.
     pub(crate) artifacts: u32,

@@ -18,12 +18,10 @@ const GENERATOR_BUSY: f64 = 0.9;
 /// The result of one run.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Report {
-    /// The server.
     pub(crate) url: String,
     /// How requests were offered.
     #[serde(rename = "loop")]
     pub(crate) offered: Offered,
-    /// Connections.
     pub(crate) connections: u32,
     /// Threads of the generator.
     pub(crate) threads: u32,
@@ -55,7 +53,6 @@ pub(crate) enum Offered {
 /// The result for one operation.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct OperationReport {
-    /// Its name.
     pub(crate) operation: &'static str,
     /// Requests answered with a 2xx status.
     pub(crate) answered: u64,
@@ -88,14 +85,12 @@ pub(crate) struct Latency {
     pub(crate) p99: f64,
     /// 999 in 1,000 are faster.
     pub(crate) p999: f64,
-    /// The slowest.
     pub(crate) max: f64,
 }
 
 /// Answers with one status other than 2xx.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct RefusedReport {
-    /// The status.
     pub(crate) status: u16,
     /// How many.
     pub(crate) count: u64,

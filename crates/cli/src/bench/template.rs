@@ -7,7 +7,6 @@
 /// The numbers that make one transition differ from another of its run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Numbers {
-    /// Which artifact.
     pub(crate) artifact: u32,
     /// Which of the run's transitions: unique within the run.
     pub(crate) transition: u64,
@@ -136,7 +135,6 @@ impl Names {
         Self { namespace: namespace.to_owned(), artifact_digits, run_millis, run_random }
     }
 
-    /// The id of an artifact.
     pub(crate) fn artifact_id(&self, artifact: u32) -> String {
         format!("bench/{}/{artifact:0width$}", self.namespace, width = self.artifact_digits)
     }

@@ -17,7 +17,6 @@ use super::exclusions::{Chosen, Exclusions};
 use super::names::{composed, shown};
 use crate::failure::Failure;
 
-/// What is in a folder.
 #[derive(Debug, Default)]
 pub(super) struct Folder {
     /// Each file, and each link that stays in the folder, by where it is to be in a package.

@@ -14,7 +14,6 @@ const EXAMPLES_MAX: usize = 10;
 /// Something that the user should know of some files.
 #[derive(Debug, Serialize)]
 pub(crate) struct Warning {
-    /// What it is.
     detail: &'static str,
     /// How many files it is about.
     count: usize,

@@ -83,7 +83,6 @@ struct BlobObject {
 
 impl Bucket {
     /// Uses a folder of an object store. The seed must differ at each start of a node.
-    #[must_use]
     pub fn new(storage: Arc<dyn ObjectStore>, folder: Path, seed: u64) -> Self {
         let (memory, names) = (Arc::new(Semaphore::new(MEMORY_MIB as usize)), Arc::new((seed, AtomicU64::default())));
         Self { storage, folder, memory, names }

@@ -29,7 +29,6 @@ use crate::mutex::lock;
 
 /// The arguments of [`Consensus::start`].
 pub struct ConsensusOptions {
-    /// This node.
     pub node: NodeId,
     /// The local replica of the ledger.
     pub disk: LedgerDisk,
@@ -139,13 +138,11 @@ impl Consensus {
     }
 
     /// The renewals that this node has received as the leader.
-    #[must_use]
     pub fn leases(&self) -> &Leases {
         &self.shared.leases
     }
 
     /// Whether this node is the leader, and has recently heard from a quorum.
-    #[must_use]
     pub fn leads(&self) -> bool {
         self.shared.leads()
     }
@@ -189,7 +186,6 @@ impl Consensus {
     }
 
     /// The local replica.
-    #[must_use]
     pub fn ledger(&self) -> &Ledger {
         self.shared.ledger()
     }
@@ -206,13 +202,11 @@ impl Consensus {
     /// Whether this node may have served newer data before its restart than it has now. A power cut rolls the state back to the last sync.
     /// The log still has those entries, but may also have uncommitted ones. Until this node knows which are committed, readers have to
     /// wait for [`Consensus::catch_up_with_latest`].
-    #[must_use]
     pub fn reads_may_go_back(&self) -> bool {
         self.shared.progress.borrow().index < self.shared.served_before_start && self.shared.freshness.as_of().is_none()
     }
 
     /// An upper bound on the age of the acknowledged writes that this replica lacks. `None` until the first read index after the start.
-    #[must_use]
     pub fn staleness(&self) -> Option<Duration> {
         if self.shared.seat.get().is_some_and(|seat| seat.leads_alone()) {
             return Some(Duration::ZERO);
@@ -221,13 +215,11 @@ impl Consensus {
     }
 
     /// Notifies each time this node has applied more of the log.
-    #[must_use]
     pub fn watch_progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress.subscribe()
     }
 
     /// Whether the ledger accepts commands at this node.
-    #[must_use]
     pub fn state(&self) -> LedgerState {
         self.shared.state()
     }
@@ -248,56 +240,44 @@ impl Consensus {
     }
 
     /// The id of the ledger. Recovery changes it.
-    #[must_use]
     pub fn id(&self) -> Option<LedgerId> {
         self.shared.seat.get().map(|seat| seat.id.ledger)
     }
 
     /// The current Raft term, or 0 without a ledger.
-    #[must_use]
     pub fn term(&self) -> u64 {
         self.shared.seat.get().map_or(0, |seat| seat.metrics().current_term)
     }
 
-    /// The id of this node.
-    #[must_use]
     pub fn node(&self) -> NodeId {
         self.shared.node
     }
 
     /// Draws an id for a command that has no idempotency key.
-    #[must_use]
     pub fn draw_command_id(&self) -> CommandId {
         CommandId::Drawn(u128::from(self.shared.random.draw()) << 64 | u128::from(self.shared.random.draw()))
     }
 
-    /// Draws an id for a new package.
-    #[must_use]
     pub fn draw_package_id(&self) -> PackageId {
         PackageId::new(self.shared.random.draw())
     }
 
-    /// Draws an id for a new upload.
-    #[must_use]
     pub fn draw_upload_id(&self) -> UploadId {
         UploadId::new(self.shared.random.draw())
     }
 
     /// Draws the mark of a new attempt.
-    #[must_use]
     pub fn draw_mark(&self) -> Mark {
         Mark::new(self.now(), &std::array::from_fn(|_| self.shared.random.draw().to_be_bytes()[0]))
     }
 
     /// The time of this node's [`LedgerClock`].
-    #[must_use]
     pub fn now(&self) -> UnixNanos {
         (self.shared.ledger_clock)()
     }
 
     /// The start of a retention period: the later of [`Consensus::now`] and the wall clock. After a machine has slept for days, the ledger
     /// accepts the jump of its clock only an hour later, and data that is created meanwhile must not expire early.
-    #[must_use]
     pub fn kept_from(&self) -> UnixNanos {
         self.now().max((self.shared.wall_clock)())
     }

@@ -33,7 +33,6 @@ struct Lease {
 
 impl Leases {
     /// When a lease was last renewed here.
-    #[must_use]
     pub fn renewed_at(&self, attempt: Mark) -> Option<Instant> {
         lock(&self.0).get(&attempt).map(|lease| lease.renewed_at)
     }

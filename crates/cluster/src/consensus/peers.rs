@@ -50,9 +50,7 @@ pub enum Unanswered {
 /// The peers of a node that runs without a cluster.
 #[derive(Debug)]
 pub struct Alone {
-    /// This node.
     pub node: NodeId,
-    /// Its region.
     pub region: Region,
 }
 

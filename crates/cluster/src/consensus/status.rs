@@ -34,7 +34,6 @@ impl LedgerState {
         [Self::None, Self::Forming, Self::Ready, Self::NoMajority, Self::UpgradeNeeded, Self::Failed, Self::Diverged];
 
     /// Its name in the API.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -71,9 +70,7 @@ pub struct LedgerStatus {
     pub other: Option<LedgerId>,
     /// Whether the ledger accepts commands.
     pub state: LedgerState,
-    /// The leader.
     pub leader: Option<NodeId>,
-    /// The voters.
     pub voters: Vec<NodeId>,
     /// The number of applied events, over all tenants.
     pub applied: u64,

@@ -43,7 +43,6 @@ impl Timing {
     const NEAR: Duration = Duration::from_millis(50);
 
     /// The timing for a cluster with this longest round-trip time.
-    #[must_use]
     pub fn within(round_trip: Duration) -> Self {
         if round_trip <= Self::NEAR { Self::WITHIN_REGION } else { Self::ACROSS_REGIONS }
     }

@@ -23,17 +23,10 @@ const FETCH_RETRY: Duration = Duration::from_millis(200);
 pub enum LeaveError {
     /// No other member has all its data yet. It remains a member.
     #[error("no other member had all data of this node within {} s: this node has not left", patience.as_secs())]
-    Unreplicated {
-        /// The timeout.
-        patience: Duration,
-    },
+    Unreplicated { patience: Duration },
     /// It is the leader or a voter, and no other member has replaced it. It remains a member.
     #[error("no other member could replace this node in the ledger within {} s: this node has not left", patience.as_secs())]
-    LeadsLedger {
-        /// The timeout.
-        patience: Duration,
-    },
-    /// There is no such member.
+    LeadsLedger { patience: Duration },
     #[error("there is no member {0}")]
     NoSuchMember(NodeId),
     /// The member is alive.

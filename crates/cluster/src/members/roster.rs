@@ -45,7 +45,6 @@ pub(crate) struct Watermark {
 pub(crate) struct Heartbeat {
     /// The sequence of its latest durable fact.
     pub(crate) sequence: u64,
-    /// The fingerprint of all its facts.
     pub(crate) facts: Fingerprint,
     /// Whether it is ready to serve.
     pub(crate) ready: bool,
@@ -223,7 +222,6 @@ impl Roster {
         self.lock().get_mut(&node)?.tunnel.take()
     }
 
-    /// Reads one peer.
     pub(crate) fn peer<T>(&self, node: NodeId, read: impl FnOnce(&Peer) -> T) -> Option<T> {
         self.lock().get(&node).map(read)
     }

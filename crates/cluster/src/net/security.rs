@@ -21,7 +21,6 @@ pub enum Security {
 
 impl Security {
     /// Whether a peer port may listen there.
-    #[must_use]
     pub fn allows(&self, address: SocketAddr) -> bool {
         match self {
             Self::Plain => address.ip().to_canonical().is_loopback(),

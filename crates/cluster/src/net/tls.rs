@@ -95,7 +95,6 @@ impl Tls {
     }
 
     /// The credentials that the next connection will use.
-    #[must_use]
     pub fn current(&self) -> Arc<Credentials> {
         Arc::clone(&self.lock())
     }

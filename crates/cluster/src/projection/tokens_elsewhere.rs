@@ -9,7 +9,6 @@ use crate::context::Context;
 /// One member's version of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenThere {
-    /// The member.
     pub node: NodeId,
     /// Where it is.
     pub region: Region,

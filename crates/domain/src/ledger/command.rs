@@ -53,9 +53,7 @@ impl fmt::Debug for CommandId {
 /// A request to change one tenant's ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The caller.
     pub actor: Actor,
     /// The id that identifies retries.
     pub id: CommandId,
@@ -102,7 +100,6 @@ impl From<validation::Command> for CommandBody {
 
 impl CommandBody {
     /// A digest of the content, which detects the reuse of an id for another command. Events store it, so it must never change.
-    #[must_use]
     pub fn digest(&self) -> u128 {
         match self {
             Self::Directives(command) => command.digest(),
@@ -113,7 +110,6 @@ impl CommandBody {
     }
 
     /// The text in the command, if it has one.
-    #[must_use]
     pub const fn text(&self) -> Option<&Arc<str>> {
         match self {
             Self::Directives(command) => command.goal(),
@@ -122,7 +118,6 @@ impl CommandBody {
     }
 
     /// The approximate size of its event, without the fields that all events have.
-    #[must_use]
     pub fn event_bytes(&self) -> usize {
         match self {
             Self::Directives(command) => command.goal().map_or(0, |goal| goal.len().min(TEXT_WITHIN_BYTES_MAX)),

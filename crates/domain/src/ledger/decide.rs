@@ -14,10 +14,7 @@ pub enum Decision {
     /// The command takes effect once this event is committed.
     Event(Event),
     /// The command changes nothing: it is a retry, or the state is already as requested. An existing event answers it.
-    Done {
-        /// The event.
-        by: Sequence,
-    },
+    Done { by: Sequence },
     /// It cannot be carried out.
     Refused(Refusal),
 }

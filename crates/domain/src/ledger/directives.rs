@@ -43,7 +43,6 @@ pub enum Event {
     },
     /// A pull request has come to another state.
     PullRequestReported {
-        /// The pull request.
         url: PullRequestUrl,
         /// Its state from now on.
         state: PullRequestState,
@@ -58,10 +57,5 @@ pub enum Event {
         forgets_oldest: bool,
     },
     /// The commit that has merged a pull request was reported.
-    MergeReported {
-        /// The pull request.
-        url: PullRequestUrl,
-        /// The commit.
-        commit: CommitId,
-    },
+    MergeReported { url: PullRequestUrl, commit: CommitId },
 }

@@ -10,9 +10,7 @@ use crate::timestamp::UnixNanos;
 /// Where an event comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
-    /// The caller.
     pub actor: Actor,
-    /// The command.
     pub command: CommandId,
     /// The digest of the command's body.
     pub command_digest: u128,
@@ -27,7 +25,6 @@ pub struct Event {
     pub sequence: Sequence,
     /// Where it comes from.
     pub origin: Origin,
-    /// The change.
     pub body: EventBody,
 }
 
@@ -58,7 +55,6 @@ pub enum EventBody {
 
 impl Event {
     /// The text that it names, if it names one.
-    #[must_use]
     pub const fn text(&self) -> Option<&Text> {
         match &self.body {
             EventBody::Directives(directives::Event::Written { directive, .. }) => Some(&directive.goal),
@@ -72,7 +68,6 @@ impl Event {
     }
 
     /// The event that answers the command behind this one.
-    #[must_use]
     pub const fn answered_by(&self) -> Sequence {
         match self.body {
             EventBody::FoundDone { by } => by,

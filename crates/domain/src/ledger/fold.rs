@@ -119,7 +119,6 @@ struct Pending {
 
 impl<'a, State: Rows> Draft<'a, State> {
     /// A draft without changes.
-    #[must_use]
     pub const fn over(base: &'a State) -> Self {
         let base_rows = RefCell::new(BTreeMap::new());
         Self { base, rows: BTreeMap::new(), base_rows, origins: RefCell::new(BTreeMap::new()) }

@@ -51,7 +51,6 @@ count_newtype! {
 /// The events of a tenant in one ledger that continues an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Epoch {
-    /// That ledger.
     pub ledger: LedgerId,
     /// The event that began it.
     pub first: Sequence,
@@ -65,13 +64,11 @@ pub struct Epochs(pub Vec<Epoch>);
 
 impl Epochs {
     /// The floor of the next event.
-    #[must_use]
     pub fn floor(&self) -> u64 {
         self.0.last().map_or(0, |epoch| epoch.floor)
     }
 
     /// The floor when an event happened.
-    #[must_use]
     pub fn floor_at(&self, event: Sequence) -> u64 {
         self.0.iter().rfind(|epoch| epoch.first <= event).map_or(0, |epoch| epoch.floor)
     }
@@ -87,7 +84,6 @@ pub enum Expected {
     Absent,
     /// The object exists, in any version.
     Present,
-    /// It has one of these versions.
     OneOf(Vec<Version>),
 }
 

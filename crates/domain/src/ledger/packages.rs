@@ -52,23 +52,15 @@ pub enum Event {
     FileIngested(Box<File>),
     /// It was closed: nothing comes in any more.
     Finalized {
-        /// The package.
         package: PackageId,
-        /// The manifest.
         manifest: Manifest,
         /// The provenance that the producer states.
         provenance: Texts,
     },
     /// It is kept longer than before, or not any more.
-    RetentionChanged {
-        /// The package.
-        package: PackageId,
-        /// The change.
-        change: Retention,
-    },
+    RetentionChanged { package: PackageId, change: Retention },
     /// Files of an expired package are gone; with the last of them, the package.
     FilesDropped {
-        /// The package.
         package: PackageId,
         /// Where they were.
         paths: Vec<RelativePath>,

@@ -23,19 +23,15 @@ pub enum Key {
     StreamHead,
     /// The stored answer for a retry of a command.
     Answer(CommandId),
-    /// A directive.
     Directive(DirectiveId),
     /// Which directive an event wrote, if none has written it since.
     WrittenBy(Sequence),
-    /// A revision of a directive.
     Revision(DirectiveId, RevisionNumber),
     /// A pull request that a directive was frozen for, or that was reported.
     PullRequest(PullRequestUrl),
-    /// A package.
     Package(PackageId),
     /// An entry of the index of packages by facet, ordered by the event that created the package.
     Listed(Facet, Sequence),
-    /// A file of a package.
     File(PackageId, RelativePath),
     /// Whether a path of a package is a file or a folder.
     PathUse(PackageId, ComparedPath),
@@ -47,7 +43,6 @@ pub enum Key {
     Due(UnixNanos, PackageId),
     /// The tenant's storage usage.
     Stored,
-    /// An upload.
     Upload(UploadId),
     /// A part of an upload, by offset.
     Part(UploadId, u64),
@@ -67,7 +62,6 @@ pub enum Key {
     Merge(PullRequestUrl),
     /// The index of those by commit.
     MergedBy(CommitId, PullRequestUrl),
-    /// An environment.
     Environment(EnvironmentName),
     /// An entry of its history, by the event that recorded it.
     Deployment(EnvironmentName, Sequence),
@@ -146,7 +140,6 @@ pub struct Answer {
 /// The kind of entry at a path of a package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PathUse {
-    /// A file.
     File,
     /// A folder of files.
     Folder,
@@ -155,7 +148,6 @@ pub enum PathUse {
 /// A blob that files or upload parts refer to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UsedBlob {
-    /// The bytes.
     pub blob: Blob,
     /// The reference count.
     pub uses: u64,
@@ -193,8 +185,6 @@ pub struct StreamHead {
 }
 
 impl Row {
-    /// Its key.
-    #[must_use]
     pub fn key(&self) -> Key {
         match self {
             Self::StreamHead(_) => Key::StreamHead,

@@ -22,16 +22,10 @@ pub enum Refusal {
     Retired,
     /// The precondition does not hold.
     #[error("it has version {present}")]
-    OtherVersion {
-        /// The version it has.
-        present: Version,
-    },
+    OtherVersion { present: Version },
     /// The write would overwrite other content, and has no precondition.
     #[error("it exists with version {present} and other content")]
-    Unconditional {
-        /// The version it has.
-        present: Version,
-    },
+    Unconditional { present: Version },
     /// The pull request was merged, which is final.
     #[error("the pull request was merged")]
     Merged,
@@ -46,10 +40,7 @@ pub enum Refusal {
     BranchAlone,
     /// The package is closed.
     #[error("the package is finalised: its manifest is {manifest}")]
-    Finalized {
-        /// The digest of its manifest.
-        manifest: Digest,
-    },
+    Finalized { manifest: Digest },
     /// The package has a file there.
     #[error("the package has a file with this relative_path")]
     DuplicatePath,

@@ -17,13 +17,11 @@ hash_newtype! {
 
 impl Digest {
     /// The digest of bytes.
-    #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self(*blake3::hash(bytes).as_bytes())
     }
 
     /// The digest of the concatenation of `parts`.
-    #[must_use]
     pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut hasher = blake3::Hasher::new();
         for part in parts {
@@ -47,14 +45,12 @@ pub enum Text {
     Apart {
         /// The digest of its bytes.
         digest: Digest,
-        /// Its length.
         bytes: u64,
     },
 }
 
 impl Text {
     /// The form of a text.
-    #[must_use]
     pub fn of(text: &Arc<str>) -> Self {
         if text.len() > TEXT_WITHIN_BYTES_MAX {
             Self::Apart { digest: Digest::of(text.as_bytes()), bytes: text.len() as u64 }

@@ -11,7 +11,6 @@ use crate::timestamp::Timestamp;
 /// The deciding transition, and when any node first accepted it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decider {
-    /// The transition.
     pub transition: TransitionId,
     /// Its effective stamp.
     pub stamp: Timestamp,
@@ -31,13 +30,11 @@ pub enum Why {
 /// The state of one ref, with its explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecidedRef {
-    /// The key.
     pub key: RefKey,
     /// The winning resolution, or `None` while the ref is pending.
     pub resolution: Option<Resolution>,
     /// The deciding transition.
     pub by: Decider,
-    /// The reason.
     pub why: Why,
     /// The conflicting resolutions with their transitions, latest first.
     pub disputed: Vec<(Decider, Resolution)>,
@@ -56,7 +53,6 @@ pub struct Explanation {
 type Mentions<'a> = Vec<(Decider, Option<&'a Resolution>)>;
 
 /// Explains the projection of one artifact's visible facts.
-#[must_use]
 pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
     let mut transitions: Vec<(Timestamp, &Transition)> = visible
         .into_iter()
@@ -104,7 +100,6 @@ fn decide(key: &RefKey, mentions: Mentions<'_>) -> DecidedRef {
 
 impl DecidedRef {
     /// The state it explains.
-    #[must_use]
     pub fn state(&self) -> RefState {
         match &self.resolution {
             None => RefState::Pending,

@@ -11,7 +11,6 @@ use crate::timestamp::Timestamp;
 /// wins against, `last` only moves the artifact's token forward.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fact {
-    /// The content.
     pub body: Body,
     /// The effective stamp: the smallest it was given.
     pub first: Timestamp,
@@ -31,7 +30,6 @@ pub enum Body {
 /// Two facts of one transition, as one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joined {
-    /// The one fact.
     pub fact: Fact,
     /// Whether the two had different content: rule 6.
     pub conflict: bool,
@@ -48,13 +46,11 @@ impl Body {
 
 impl Fact {
     /// A body with its first stamp.
-    #[must_use]
     pub const fn new(body: Body, stamp: Timestamp) -> Self {
         Self { body, first: stamp, last: stamp }
     }
 
     /// The artifact it is about.
-    #[must_use]
     pub const fn artifact(&self) -> &ArtifactId {
         match &self.body {
             Body::Transition(transition) => &transition.artifact,
@@ -63,7 +59,6 @@ impl Fact {
     }
 
     /// The transition, if it is one.
-    #[must_use]
     pub const fn transition(&self) -> Option<&Transition> {
         match &self.body {
             Body::Transition(transition) => Some(transition),
@@ -74,7 +69,6 @@ impl Fact {
     /// Joins two facts of one transition id and artifact: the smaller effective stamp with its content, the greater
     /// last stamp. Commutative, associative and idempotent. Should one stamp ever come with two contents, which no
     /// correct node does, the smaller content stands, so that replicas agree even then.
-    #[must_use]
     pub fn join(&self, other: &Self) -> Joined {
         let (earlier, later) =
             if (self.first, &self.body) <= (other.first, &other.body) { (self, other) } else { (other, self) };

@@ -26,25 +26,20 @@ pub struct FactHash(u128);
 
 impl FactHash {
     /// The hash of a fact.
-    #[must_use]
     pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
         Self(hash(tenant, fact))
     }
 
     /// The hash with this number.
-    #[must_use]
     pub const fn new(number: u128) -> Self {
         Self(number)
     }
 
-    /// The number.
-    #[must_use]
     pub const fn get(self) -> u128 {
         self.0
     }
 
     /// Its first eight bytes: enough to tell a fact from the few it is compared with.
-    #[must_use]
     pub const fn digest(self) -> u64 {
         (self.0 >> 64) as u64
     }

@@ -30,9 +30,7 @@ pub struct Projection {
 pub struct Winner {
     /// Its effective stamp: the greatest of the visible transitions.
     pub stamp: Timestamp,
-    /// The transition.
     pub transition: TransitionId,
-    /// Its status.
     pub status: Status,
 }
 
@@ -50,7 +48,6 @@ pub enum Merge {
 /// The outcome of a merge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Merged {
-    /// The effect.
     pub merge: Merge,
     /// The fact, joined with its stored version.
     pub fact: Fact,
@@ -62,7 +59,6 @@ pub struct Merged {
 
 impl Projection {
     /// Whether the artifact is projected: whether a read finds it.
-    #[must_use]
     pub const fn is_visible(&self) -> bool {
         self.winner.is_some()
     }
@@ -80,7 +76,6 @@ impl Projection {
     }
 
     /// The token of this state of `artifact`; `None` before its first fact.
-    #[must_use]
     pub fn token(&self, artifact: &ArtifactId) -> Option<Token> {
         let stamp = self.seen?;
         let mut digester = Digester::new("plimsoll projection 1");
@@ -101,7 +96,6 @@ impl Projection {
     }
 
     /// Folds a set of facts of one artifact from scratch.
-    #[must_use]
     pub fn fold<'a>(facts: impl Iterator<Item = &'a Fact> + Clone) -> (Self, RefRows) {
         let mut projection = Self::default();
         let mut rows = RefRows::default();

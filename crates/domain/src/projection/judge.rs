@@ -25,7 +25,6 @@ pub enum Expectation {
 
 impl Expectation {
     /// Whether it holds.
-    #[must_use]
     pub fn holds(&self, projection: &Projection, artifact: &ArtifactId) -> bool {
         let token = || projection.token(artifact).filter(|_| projection.is_visible());
         match self {
@@ -60,14 +59,10 @@ pub enum Refusal {
     },
     /// No pending ref with this key is known to this node.
     #[error("no transition opened {:?} in {:?} as pending", key.idempotency_key, key.target_repo)]
-    UnknownPendingRef {
-        /// The ref.
-        key: RefKey,
-    },
+    UnknownPendingRef { key: RefKey },
     /// The ref is resolved to something else.
     #[error("{:?} in {:?} is resolved to number {} at {}", key.idempotency_key, key.target_repo, standing.number, standing.url)]
     ResolvedRefConflict {
-        /// The ref.
         key: RefKey,
         /// Its current resolution.
         standing: Resolution,

@@ -16,13 +16,11 @@ impl FactKey {
     pub const BYTES: usize = 16;
 
     /// The key with these bytes.
-    #[must_use]
     pub const fn new(bytes: [u8; Self::BYTES]) -> Self {
         Self(bytes)
     }
 
     /// The key of a fact.
-    #[must_use]
     pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
         match &fact.body {
             Body::Transition(transition) => Self::of_transition(tenant, &transition.id),
@@ -31,19 +29,15 @@ impl FactKey {
     }
 
     /// The key of the fact of a transition id.
-    #[must_use]
     pub fn of_transition(tenant: &TenantId, transition: &TransitionId) -> Self {
         Self::of_names("identity", tenant, transition.as_str())
     }
 
     /// The key of the tombstone of an artifact.
-    #[must_use]
     pub fn of_tombstone(tenant: &TenantId, artifact: &ArtifactId) -> Self {
         Self::of_names("tombstone", tenant, artifact.as_str())
     }
 
-    /// The bytes.
-    #[must_use]
     pub const fn bytes(self) -> [u8; Self::BYTES] {
         self.0
     }

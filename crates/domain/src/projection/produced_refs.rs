@@ -16,8 +16,6 @@ pub struct RefKey {
 }
 
 impl RefKey {
-    /// The bytes of its texts.
-    #[must_use]
     pub const fn text_bytes(&self) -> usize {
         self.target_repo.len() + self.idempotency_key.len()
     }
@@ -35,14 +33,11 @@ pub struct Resolution {
 }
 
 impl Resolution {
-    /// The bytes of its texts.
-    #[must_use]
     pub const fn text_bytes(&self) -> usize {
         self.url.len() + self.created_at.len()
     }
 
     /// Whether the two say the same, however the time is written.
-    #[must_use]
     pub fn means(&self, other: &Self) -> bool {
         self.agrees_with(other) && (self.created_at == other.created_at || self.instant() == other.instant())
     }
@@ -55,7 +50,6 @@ impl Resolution {
     }
 
     /// Whether the two name the same thing on the forge: the creation time may be told differently.
-    #[must_use]
     pub fn agrees_with(&self, other: &Self) -> bool {
         self.number == other.number && self.url == other.url
     }
@@ -68,7 +62,6 @@ pub enum RefState {
     Pending,
     /// The forge's answer, and the effective stamp of the transition that brought it.
     Resolved {
-        /// The answer.
         resolution: Resolution,
         /// Decides between two answers: the greater wins.
         stamp: Timestamp,
@@ -159,7 +152,6 @@ impl RefRows {
     }
 
     /// The current state of a ref.
-    #[must_use]
     pub fn get(&self, key: &RefKey) -> Option<&RefState> {
         self.changed.get(key).or_else(|| self.loaded.get(key))
     }
@@ -170,7 +162,6 @@ impl RefRows {
     }
 
     /// Whether [`RefRows::changed`] is all there is: every other row of the artifact is to be removed.
-    #[must_use]
     pub const fn is_replaced(&self) -> bool {
         self.replaced
     }

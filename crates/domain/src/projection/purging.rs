@@ -28,7 +28,6 @@ pub struct Horizon {
 }
 
 /// The cutoff: artifacts that were retired by this time can be purged now.
-#[must_use]
 pub fn purge_until(now: UnixNanos, retention: Duration) -> UnixNanos {
     let retention = u64::try_from(retention.as_nanos()).unwrap_or(u64::MAX);
     let until = now.get().saturating_sub(retention.saturating_mul(2));
@@ -40,7 +39,6 @@ impl Projection {
     /// Whether a transition of this artifact is purged with the cutoff `until`.
     ///
     /// A retry that was stamped after the tombstone stays: its stamp is part of the artifact's token (rule 5).
-    #[must_use]
     pub fn purges(&self, fact: &Fact, until: UnixNanos) -> bool {
         let is_old = |tombstone| self.winner.is_none() && tombstone <= until;
         self.tombstone

@@ -168,7 +168,6 @@ enum Asked {
 
 impl Reconciliation {
     /// Begins a run with the fingerprints of all facts here, and of all facts there.
-    #[must_use]
     pub fn start(own: Fingerprint, peer: Fingerprint) -> Self {
         let mut run = Self::default();
         run.schedule(Range::WHOLE, own, peer);

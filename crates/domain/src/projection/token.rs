@@ -43,8 +43,6 @@ impl Token {
         })
     }
 
-    /// The text.
-    #[must_use]
     pub fn to_text(self) -> String {
         let mut text = Vec::with_capacity(Self::TEXT_BYTES);
         self.stamp.write_text(&mut text);
@@ -54,7 +52,6 @@ impl Token {
     }
 
     /// The time of its stamp: `updated_at`.
-    #[must_use]
     pub const fn updated_at(self) -> UnixNanos {
         self.stamp.time
     }

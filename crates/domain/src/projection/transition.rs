@@ -35,7 +35,6 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 /// before resolved, so that a retry which lists them in another order is the same transition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Transition {
-    /// The artifact.
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
@@ -56,7 +55,6 @@ pub struct ProducedRef {
 /// A transition, and the state its emitter last saw.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submission {
-    /// The transition.
     pub transition: Transition,
     /// The token its emitter last saw: the new stamp is to be greater. It is not content.
     pub after: Option<Token>,
@@ -109,14 +107,12 @@ impl RefDraft {
 pub struct Invalid {
     /// The field, as a path: `produced_refs[3].url`.
     pub field: String,
-    /// The rule.
     pub rule: Rule,
 }
 
 /// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
-    /// A rule of texts.
     #[error(transparent)]
     Text(#[from] TextRule),
     /// More refs than allowed.
@@ -133,10 +129,7 @@ pub enum Rule {
     },
     /// A number out of its range.
     #[error("must be 1 to {NUMBER_MAX}, and is {actual}")]
-    Number {
-        /// The number.
-        actual: u64,
-    },
+    Number { actual: u64 },
     /// Not a time.
     #[error("must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]
     NotATime,
@@ -146,7 +139,6 @@ pub enum Rule {
         /// The index of the first.
         first: usize,
     },
-    /// Not a token.
     #[error(transparent)]
     Token(#[from] NotAToken),
 }
@@ -208,7 +200,6 @@ impl Transition {
     }
 
     /// Whether the two say the same: a retry may write the time of a ref in another way.
-    #[must_use]
     pub fn means(&self, other: &Self) -> bool {
         let same = |(own, theirs): (&ProducedRef, &ProducedRef)| {
             own.key == theirs.key
@@ -222,13 +213,11 @@ impl Transition {
     }
 
     /// The refs, ordered by key, pending before resolved; of each key at most one of either form.
-    #[must_use]
     pub fn refs(&self) -> &[ProducedRef] {
         &self.refs
     }
 
     /// The bytes of the refs' texts: nearly all that a large transition has.
-    #[must_use]
     pub fn refs_text_bytes(&self) -> usize {
         let of_ref = |produced: &ProducedRef| {
             produced.key.text_bytes() + produced.resolution.as_ref().map_or(0, Resolution::text_bytes)

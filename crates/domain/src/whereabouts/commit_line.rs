@@ -9,9 +9,7 @@ use crate::timestamp::UnixNanos;
 /// A commit of the line, without the commits that it merged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineCommit {
-    /// Its position.
     pub position: LinePosition,
-    /// Its id.
     pub id: CommitId,
     /// The first line of its message.
     pub title: Label,
@@ -34,7 +32,6 @@ pub struct Presence(Vec<LineCommit>);
 
 impl CommitLine {
     /// Takes commits with consecutive positions, oldest first.
-    #[must_use]
     pub fn new(commits: Vec<LineCommit>) -> Self {
         let mut by_id: Vec<usize> = (0..commits.len()).collect();
         by_id.sort_unstable_by_key(|index| &commits[*index].id);
@@ -42,13 +39,11 @@ impl CommitLine {
     }
 
     /// All commits, oldest first.
-    #[must_use]
     pub fn commits(&self) -> &[LineCommit] {
         &self.commits
     }
 
     /// The commit whose id begins with these digits, if there is exactly one.
-    #[must_use]
     pub fn find(&self, digits: &str) -> Option<&LineCommit> {
         let first = self.by_id.partition_point(|index| self.commits[*index].id.as_str() < digits);
         let candidates = self.by_id[first..].iter().map(|index| &self.commits[*index]);
@@ -93,25 +88,21 @@ impl Presence {
     }
 
     /// The commit that first merged the change.
-    #[must_use]
     pub fn first(&self) -> &LineCommit {
         &self.0[0]
     }
 
     /// The commit that last merged or reverted it.
-    #[must_use]
     pub fn last(&self) -> &LineCommit {
         &self.0[self.0.len() - 1]
     }
 
     /// Whether the head lacks it.
-    #[must_use]
     pub const fn is_reverted(&self) -> bool {
         self.0.len().is_multiple_of(2)
     }
 
     /// Whether the commit at a position has the change.
-    #[must_use]
     pub fn is_at(&self, position: LinePosition) -> bool {
         !self.0.partition_point(|turn| turn.position <= position).is_multiple_of(2)
     }

@@ -23,7 +23,6 @@ pub struct CommitRef {
 
 impl CommitRef {
     /// Reads the commit that a text ends in. Its digits are the whole text, or follow a character that is no letter or digit.
-    #[must_use]
     pub fn at_end_of(text: &str) -> Option<Self> {
         let text = up_to_commit(text);
         let before = text.trim_end_matches(char::is_alphanumeric);
@@ -39,7 +38,6 @@ impl CommitRef {
     }
 
     /// Reads a text that names nothing but a commit: its digits alone, after `@`, or at the end of a URL.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let commit = Self::at_end_of(text)?;
         let text = up_to_commit(text);
@@ -52,31 +50,26 @@ impl CommitRef {
     }
 
     /// A commit with its whole id.
-    #[must_use]
     pub fn new(repository: Option<RepositoryName>, commit: &CommitId) -> Self {
         Self { repository, digits: commit.as_str().into() }
     }
 
     /// The digits, in lower case.
-    #[must_use]
     pub fn digits(&self) -> &str {
         &self.digits
     }
 
     /// The first seven digits, for messages.
-    #[must_use]
     pub fn short(&self) -> &str {
         &self.digits[..7]
     }
 
     /// Whether it can be a commit of this repository: the two do not name different ones.
-    #[must_use]
     pub fn may_be_in(&self, repository: Option<&RepositoryName>) -> bool {
         self.repository.as_ref().zip(repository).is_none_or(|(own, other)| own.may_mean(other) || other.may_mean(own))
     }
 
     /// Whether the two name the same commit.
-    #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         (self.digits.starts_with(&*other.digits) || other.digits.starts_with(&*self.digits))
             && self.may_be_in(other.repository.as_ref())

@@ -24,7 +24,6 @@ text_accessors!(RepositoryName);
 
 impl RepositoryName {
     /// Reads a name, or the URL of a repository. Any text is accepted: one that names no repository equals no other.
-    #[must_use]
     pub fn new(text: &str) -> Self {
         let text = text.trim().to_ascii_lowercase();
         let has_port =
@@ -44,7 +43,6 @@ impl RepositoryName {
     }
 
     /// Whether this is `other`, perhaps with a host before it: `git.example/acme/web`.
-    #[must_use]
     pub fn may_mean(&self, other: &Self) -> bool {
         self == other || self.0.split_once('/').is_some_and(|(host, path)| host.contains('.') && path == other.as_str())
     }
@@ -53,15 +51,12 @@ impl RepositoryName {
 /// A pull request by its repository and its number, without its forge.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PullRequestName {
-    /// The repository.
     pub repository: RepositoryName,
-    /// The number.
     pub number: u64,
 }
 
 impl PullRequestName {
     /// Reads `acme/web#7`, or GitLab's `acme/web!7`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (repository, digits) = text.rsplit_once(['#', '!'])?;
         let is_path = !repository.is_empty() && !repository.contains([':', ' ']);
@@ -69,7 +64,6 @@ impl PullRequestName {
     }
 
     /// The name in a URL; `None` for a forge whose URLs are not known.
-    #[must_use]
     pub fn of(url: &PullRequestUrl) -> Option<Self> {
         let (rest, digits) = url.as_str()[url.forge().len()..].rsplit_once('/')?;
         let mut known = BEFORE_NUMBER.iter().chain(&BEFORE_NUMBER_ELSEWHERE);
@@ -85,7 +79,6 @@ impl PullRequestName {
     }
 
     /// The URLs that it could have at a forge, such as `https://github.com`.
-    #[must_use]
     pub fn urls_at(&self, forge: &str) -> Vec<PullRequestUrl> {
         let Self { repository, number } = self;
         let usual = BEFORE_NUMBER.iter().map(|before| format!("{forge}/{repository}/{before}/{number}"));
@@ -113,20 +106,16 @@ pub struct PullRequestId {
 }
 
 impl PullRequestId {
-    /// The pull request of a URL.
-    #[must_use]
     pub fn at(url: PullRequestUrl) -> Self {
         Self { name: PullRequestName::of(&url), url: Some(url), is_merge_request: false }
     }
 
     /// A pull request whose URL is not known.
-    #[must_use]
     pub const fn named(name: PullRequestName, is_merge_request: bool) -> Self {
         Self { name: Some(name), url: None, is_merge_request }
     }
 
     /// Whether a number in the title of a commit of its repository means this pull request. At GitLab, `#7` is an issue.
-    #[must_use]
     pub fn is_meant_by(&self, mention: Mention) -> bool {
         let is_at_gitlab =
             || self.is_merge_request || self.url.as_ref().is_some_and(|url| url.as_str().contains("/merge_requests/"));

@@ -11,7 +11,6 @@ const MERGE_PREFIXES: [&str; 4] = ["Merge pull request #", "Pull request #", "Me
 /// The number of a pull request in a title.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mention {
-    /// The number.
     pub number: u64,
     /// Whether it is written `!7`, as at GitLab.
     pub is_merge_request: bool,

@@ -28,7 +28,6 @@ pub(crate) enum Age {
 }
 
 impl Age {
-    /// As of now.
     pub(crate) fn now(app: &App) -> Self {
         match &app.cluster {
             Some(cluster) => Self::Of(cluster.freshness()),

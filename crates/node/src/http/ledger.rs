@@ -251,7 +251,6 @@ pub(crate) fn optional_header(name: &str, meaning: &str, schema: ObjectBuilder) 
     header.description(Some(meaning)).schema(Some(schema.schema_type(Type::String))).build()
 }
 
-/// The entity tag of a version.
 pub(crate) fn entity_tag(version: Version) -> HeaderValue {
     HeaderValue::try_from(format!("\"{version}\"")).expect("digits are visible ASCII")
 }

@@ -40,7 +40,6 @@ pub(crate) struct Watched<B> {
 /// Where a body comes back to, if it does.
 pub(crate) struct Leftover<B>(Option<oneshot::Receiver<B>>);
 
-/// Watches the body of a request.
 pub(crate) fn watch<B: Body + Unpin>(request: Request<B>) -> (Request<Watched<B>>, Leftover<B>) {
     let (head, body) = request.into_parts();
     let is_along = body.is_end_stream() || body.size_hint().exact().is_some_and(|bytes| bytes <= ALONG_BYTES_MAX);

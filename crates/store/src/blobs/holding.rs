@@ -100,7 +100,6 @@ impl Blobs {
     }
 
     /// How many bytes are missing on the disk until there is ample room beside the reserve.
-    #[must_use]
     pub fn missing_room(&self) -> u64 {
         let ample = self.reserve_bytes.saturating_mul(2).saturating_add(AMPLE_BYTES);
         (self.free_bytes)().map_or(0, |free| ample.saturating_sub(free))
@@ -225,7 +224,6 @@ impl Blobs {
     }
 
     /// How many damaged files were found since the start.
-    #[must_use]
     pub fn damaged(&self) -> u64 {
         self.folder.damaged.load(Ordering::Relaxed)
     }

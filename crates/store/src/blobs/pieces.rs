@@ -30,13 +30,11 @@ pub struct PieceHashes {
 
 impl PieceHashes {
     /// Those of a file that is no longer than a piece; `None` for a longer one.
-    #[must_use]
     pub fn of_one_piece(digest: &Digest, size: u64) -> Option<Self> {
         (size <= PIECE_BYTES).then(|| Self { digest: *digest, size, hashes: Arc::default() })
     }
 
     /// Reads the hashes of a file; `None` where they do not lead to its digest.
-    #[must_use]
     pub fn parse(digest: &Digest, size: u64, bytes: &[u8]) -> Option<Self> {
         if size <= PIECE_BYTES {
             return Self::of_one_piece(digest, size);
@@ -47,25 +45,21 @@ impl PieceHashes {
     }
 
     /// As [`PieceHashes::parse`] reads them.
-    #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         self.hashes.concat()
     }
 
     /// The hash of the whole file.
-    #[must_use]
     pub const fn digest(&self) -> &Digest {
         &self.digest
     }
 
     /// How many bytes the file has.
-    #[must_use]
     pub const fn size(&self) -> u64 {
         self.size
     }
 
     /// Where the piece with a byte begins and ends.
-    #[must_use]
     pub fn piece_at(&self, at: u64) -> (u64, u64) {
         let from = at - at % PIECE_BYTES;
         (from, (from + PIECE_BYTES).min(self.size))
@@ -96,13 +90,11 @@ impl PieceHashes {
 }
 
 /// Whether a file has other bytes than it had, or fewer.
-#[must_use]
 pub fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 
 /// Whether the disk cannot read a part of a file any more.
-#[must_use]
 pub fn is_unreadable(error: &io::Error) -> bool {
     error.raw_os_error() == Some(Errno::IO.raw_os_error())
 }
@@ -137,7 +129,6 @@ impl PieceHasher {
     }
 
     /// The digest of all bytes, which is in the answer.
-    #[must_use]
     pub fn finish(mut self) -> (Digest, PieceHashes) {
         let size = self.hashes.len() as u64 * PIECE_BYTES + self.filled;
         let digest = if self.hashes.is_empty() {

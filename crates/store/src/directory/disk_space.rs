@@ -151,7 +151,6 @@ impl Engine for SpaceAwareEngine {
 }
 
 /// Free bytes of the file system of `path`, for an ordinary user; `None` if unknown.
-#[must_use]
 pub fn free_bytes(path: &Path) -> Option<u64> {
     let room = rustix::fs::statvfs(path).ok()?;
     room.f_bavail.checked_mul(room.f_frsize)

@@ -55,7 +55,6 @@ enum NextSync {
 
 impl Memory {
     /// An empty engine.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
@@ -110,7 +109,6 @@ impl Memory {
     }
 
     /// How many batches a crash would take back now.
-    #[must_use]
     pub fn unsynced_batches(&self) -> usize {
         self.read().unsynced.len()
     }

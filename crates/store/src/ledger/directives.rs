@@ -13,7 +13,6 @@ use crate::engine::{Direction, KeyRange, Table};
 /// Some directives, the one written last first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirectivePage {
-    /// The directives.
     pub directives: Vec<Directive>,
     /// Where the next page begins; `None` at the end.
     pub next: Option<Sequence>,
@@ -22,7 +21,6 @@ pub struct DirectivePage {
 /// Some revisions, the latest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RevisionPage {
-    /// The revisions.
     pub revisions: Vec<Revision>,
     /// Where the next page begins; `None` at the end.
     pub next: Option<RevisionNumber>,
@@ -31,7 +29,6 @@ pub struct RevisionPage {
 /// Some pull requests of directives that are open, in the order of their addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenPullRequestPage {
-    /// The pull requests.
     pub open: Vec<PullRequestUrl>,
     /// The last one that was looked at, after which the next page begins; `None` at the end.
     pub next: Option<PullRequestUrl>,

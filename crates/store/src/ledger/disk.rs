@@ -69,13 +69,11 @@ impl LedgerDisk {
     pub const LOG_KEPT: u64 = 2_000;
 
     /// Returns the handle, and the worker to run on its own thread or as a task.
-    #[must_use]
     pub fn new(writer: LedgerWriter) -> (Self, LedgerWork) {
         Self::with_room(writer, Arc::new(|| None))
     }
 
     /// The same, with a source of the disk's free space.
-    #[must_use]
     pub fn with_room(writer: LedgerWriter, free_bytes: FreeBytes) -> (Self, LedgerWork) {
         let (jobs, queue) = mpsc::channel(WORK_AT_ONCE);
         let ledger = writer.ledger().clone();
@@ -93,19 +91,16 @@ impl LedgerDisk {
     }
 
     /// Whether there is room to write more. A full disk would end the writer's work for good, so that waits before it comes to that.
-    #[must_use]
     pub fn has_room(&self) -> bool {
         has_room(&self.free_bytes)
     }
 
     /// How many entries of the log are kept.
-    #[must_use]
     pub const fn log_kept(&self) -> u64 {
         self.log_kept
     }
 
     /// Reads the copy.
-    #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
     }

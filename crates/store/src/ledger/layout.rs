@@ -102,7 +102,6 @@ pub(super) fn text(tenant: &TenantId, text: &Digest) -> Vec<u8> {
     key(tenant, &[text.bytes()])
 }
 
-/// The text that a part is of, by the key of the part.
 pub(super) fn text_of_part(tenant: &TenantId, key: &[u8]) -> Option<Digest> {
     let rest = key.strip_prefix(of_tenant(tenant).as_slice())?;
     rest.first_chunk().copied().map(Digest::new)

@@ -28,7 +28,6 @@ const EVENTS_AT_ONCE: (usize, usize) = (1_000, 1 << 20);
 /// Some packages, the newest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PackagePage {
-    /// The packages.
     pub packages: Vec<Package>,
     /// Where the next page begins; `None` at the end.
     pub next: Option<Sequence>,
@@ -37,7 +36,6 @@ pub struct PackagePage {
 /// Some files of a package, in the order of the bytes of their paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilePage {
-    /// The files.
     pub files: Vec<File>,
     /// After which the next page begins; `None` at the end.
     pub next: Option<RelativePath>,

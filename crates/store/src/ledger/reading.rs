@@ -42,7 +42,6 @@ pub struct LogEnds {
 /// Some events of a tenant, in their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventPage {
-    /// The events.
     pub events: Vec<RecordedEvent>,
     /// The last one that was looked at.
     pub up_to: Sequence,
@@ -131,8 +130,6 @@ impl Ledger {
         Ok(entries)
     }
 
-    /// The state of a tenant.
-    #[must_use]
     pub fn tenant(&self, tenant: &TenantId) -> TenantState {
         TenantState::new(self.clone(), tenant.clone())
     }
@@ -169,7 +166,6 @@ impl Ledger {
         }
     }
 
-    /// One event.
     pub fn event(&self, tenant: &TenantId, event: Sequence) -> Result<Option<RecordedEvent>, LedgerError> {
         let value = self.engine.get(Table::LedgerEvent, &layout::event(tenant, event))?;
         Ok(value.map(|value| decode_event(&value)).transpose()?)

@@ -13,7 +13,6 @@ use crate::engine::{Direction, KeyRange};
 
 impl Ledger {
     /// Changes with each event of a queue, and is `None` while one is applied. Reads between two equal values are consistent.
-    #[must_use]
     pub fn queue_as_of(&self, tenant: &TenantId, queue: &QueueName) -> Option<AsOf> {
         self.changes.as_of(&layout::queue_row(tenant, queue, &QueueKey::Queue))
     }

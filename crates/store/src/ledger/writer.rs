@@ -44,13 +44,11 @@ impl LedgerWriter {
     }
 
     /// Reads what this one writes.
-    #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
     /// How far the log is applied.
-    #[must_use]
     pub const fn applied(&self) -> &StoredApplied {
         &self.applied
     }

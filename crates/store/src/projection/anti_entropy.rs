@@ -22,13 +22,11 @@ pub struct RangeSummary(Projections);
 
 impl RangeSummary {
     /// The fingerprint of all facts.
-    #[must_use]
     pub fn root(&self) -> Fingerprint {
         reconcile::Summary::fingerprint(self, Range::WHOLE)
     }
 
     /// Whether the stored fingerprints were wrong when the store was opened: a sign of damage, or of a bug.
-    #[must_use]
     pub fn was_wrong(&self) -> bool {
         self.0.shared.fingerprints.was_wrong()
     }
@@ -48,7 +46,6 @@ impl reconcile::Summary for RangeSummary {
 
 impl Projections {
     /// The fingerprints of ranges of facts; `None` while they are rebuilt after a start.
-    #[must_use]
     pub fn range_summary(&self) -> Option<RangeSummary> {
         self.shared.fingerprints.is_complete().then(|| RangeSummary(self.clone()))
     }

@@ -17,7 +17,6 @@ use crate::projection::shared::ConflictCounts;
 
 impl Projections {
     /// How many conflicts were met since the store was opened.
-    #[must_use]
     pub fn conflict_counts(&self) -> &ConflictCounts {
         &self.shared.conflicts
     }

@@ -19,7 +19,6 @@ const ENTRY_BYTES_USUAL: u64 = 140;
 /// The state of an artifact as of a commit, and the token that names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
-    /// The artifact.
     pub artifact: ArtifactId,
     /// Names its state.
     pub token: Token,

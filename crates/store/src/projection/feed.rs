@@ -50,7 +50,6 @@ struct LogScan {
 
 impl Projections {
     /// The position of this node's latest durable change.
-    #[must_use]
     pub fn position(&self) -> Position {
         self.position_at(self.shared.durable())
     }
@@ -61,7 +60,6 @@ impl Projections {
     }
 
     /// Whether a reader can go on from a position here: it is of this node and incarnation, and not ahead of it.
-    #[must_use]
     pub fn knows(&self, position: Position) -> bool {
         let here = self.position();
         position.node == here.node && position.incarnation == here.incarnation && position.sequence <= here.sequence
@@ -91,7 +89,6 @@ impl Projections {
 
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Facts of peers do
     /// not count; all facts from before the store was opened do.
-    #[must_use]
     pub fn may_have_own_after(&self, sequence: u64) -> bool {
         self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
     }

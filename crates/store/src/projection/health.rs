@@ -15,20 +15,17 @@ const BUSY_MAX: Duration = Duration::from_secs(8);
 
 impl Projections {
     /// Why the store refuses writes now, if it does: it has failed, or its disk hangs.
-    #[must_use]
     pub fn failure(&self) -> Option<StoreFailure> {
         let hangs = || (self.busy() > BUSY_MAX).then_some(StoreFailure::Stuck);
         self.progress().failure.or_else(hangs)
     }
 
     /// How long the disk has been at one write or one sync: nothing, while it rests.
-    #[must_use]
     pub fn busy(&self) -> Duration {
         self.shared.writing.elapsed().max(self.shared.syncing.elapsed())
     }
 
     /// Free bytes that the engine needs for itself, beside what is kept in reserve.
-    #[must_use]
     pub fn room_needed(&self) -> u64 {
         self.engine.room_needed()
     }
@@ -57,7 +54,6 @@ impl Projections {
     }
 
     /// Why clients' writes are refused, if they are.
-    #[must_use]
     pub fn fence(&self) -> Option<Fence> {
         *self.shared.fence.read().unwrap_or_else(PoisonError::into_inner)
     }

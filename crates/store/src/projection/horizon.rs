@@ -20,13 +20,11 @@ const ROWS_MAX: usize = 1_024;
 
 impl Projections {
     /// The horizon of the facts here.
-    #[must_use]
     pub fn horizon(&self) -> Horizon {
         *self.horizon.borrow()
     }
 
     /// Tells when it is another one.
-    #[must_use]
     pub fn watch_horizon(&self) -> watch::Receiver<Horizon> {
         self.horizon.subscribe()
     }

@@ -22,7 +22,6 @@ pub(crate) const YIELD_ROWS: usize = 256;
 /// A part of a list, and where the next part begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page<Item, Start> {
-    /// The items.
     pub items: Vec<Item>,
     /// The start of the next page; `None` on the last.
     pub next: Option<Start>,
@@ -31,7 +30,6 @@ pub struct Page<Item, Start> {
 /// A visible transition of an artifact's history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Past {
-    /// The transition.
     pub transition: Transition,
     /// Its effective stamp.
     pub stamp: Timestamp,
@@ -40,7 +38,6 @@ pub struct Past {
 /// A projection without its refs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// The artifact.
     pub artifact: ArtifactId,
     /// The transition that gives the status.
     pub winner: Winner,

@@ -92,31 +92,26 @@ impl Projections {
     }
 
     /// The node, and the incarnation of its data directory.
-    #[must_use]
     pub const fn identity(&self) -> StoredIdentity {
         self.identity
     }
 
     /// The format of the data directory.
-    #[must_use]
     pub const fn format(&self) -> Format {
         self.format
     }
 
     /// How far the writer has come.
-    #[must_use]
     pub fn progress(&self) -> Progress {
         *self.shared.progress().borrow()
     }
 
     /// Tells each time the writer has come further.
-    #[must_use]
     pub fn watch_progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress()
     }
 
     /// Requests that wait for the writer.
-    #[must_use]
     pub fn queue_length(&self) -> usize {
         QUEUE_REQUESTS_MAX - self.queue.capacity()
     }
@@ -220,7 +215,6 @@ impl Projections {
     }
 
     /// The cursor of an artifact, where it is in memory and the artifact is projected here. Any text may be asked for.
-    #[must_use]
     pub fn cached_cursor(&self, tenant: &TenantId, artifact: &str) -> Option<Cursor> {
         let entry = self.shared.cursors.get(layout::head_of_text(tenant, artifact).as_slice())?;
         entry.cursor(ArtifactId::parse(artifact).ok()?)
@@ -248,7 +242,6 @@ impl Projections {
     }
 
     /// Notified when the artifact changes, and sometimes spuriously. To miss nothing: register, then read the cursor, then wait.
-    #[must_use]
     pub fn notifier(&self, tenant: &TenantId, artifact: &ArtifactId) -> &Notify {
         self.shared.notifier(&layout::head(tenant, artifact))
     }

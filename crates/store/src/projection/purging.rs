@@ -21,19 +21,16 @@ const ARTIFACTS_MAX: usize = 1_024;
 
 impl Projections {
     /// Artifacts that were retired by this moment are purged, or being purged; 0 where none are since the store was opened.
-    #[must_use]
     pub fn purged_until(&self) -> UnixNanos {
         self.shared.purged_until()
     }
 
     /// How many transitions were purged since the store was opened.
-    #[must_use]
     pub fn purged_transitions(&self) -> u64 {
         self.shared.purged_transitions.load(Ordering::Relaxed)
     }
 
     /// Whether, since the last call, a tombstone has arrived that the latest purge would have covered. That purge has to be repeated.
-    #[must_use]
     pub fn take_late_tombstone(&self) -> bool {
         self.shared.has_late_tombstone.swap(false, Ordering::SeqCst)
     }

@@ -49,13 +49,11 @@ pub struct ConflictCounts {
 
 impl ConflictCounts {
     /// Refs that were resolved to two things (rule 3).
-    #[must_use]
     pub fn disputes(&self) -> u64 {
         self.disputes.load(Ordering::Relaxed)
     }
 
     /// Transition ids that came with two contents (rule 6).
-    #[must_use]
     pub fn reuses(&self) -> u64 {
         self.reuses.load(Ordering::Relaxed)
     }

@@ -23,7 +23,6 @@ const SCHEMA: u8 = 6;
 pub struct WantedBlob {
     /// Whose they are.
     pub tenant: TenantId,
-    /// Their name.
     pub digest: Digest,
 }
 
@@ -32,7 +31,6 @@ pub struct WantedBlob {
 pub struct OfferedBlob {
     /// Whose they are.
     pub tenant: TenantId,
-    /// Their name.
     pub digest: Digest,
     /// How many come.
     pub size: u64,
@@ -49,7 +47,6 @@ fn tenant_of(tenant: String) -> Result<TenantId, FrameError> {
 }
 
 /// Writes the question for bytes.
-#[must_use]
 pub fn encode_wanted_blob(wanted: &WantedBlob) -> Vec<u8> {
     encode(SCHEMA, &WantedV6(wanted.tenant.to_string(), *wanted.digest.bytes()))
 }
@@ -61,7 +58,6 @@ pub fn decode_wanted_blob(frame: &[u8]) -> Result<WantedBlob, FrameError> {
 }
 
 /// Writes the header of a blob to store.
-#[must_use]
 pub fn encode_offered_blob(offered: &OfferedBlob) -> Vec<u8> {
     encode(SCHEMA, &OfferedV6(offered.tenant.to_string(), *offered.digest.bytes(), offered.size))
 }
@@ -73,7 +69,6 @@ pub fn decode_offered_blob(frame: &[u8]) -> Result<OfferedBlob, FrameError> {
 }
 
 /// Writes the answer of a node that stores a blob.
-#[must_use]
 pub fn encode_kept_since(kept_since: Sequence) -> Vec<u8> {
     encode(SCHEMA, &kept_since.number())
 }
@@ -87,7 +82,6 @@ pub fn decode_kept_since(frame: &[u8]) -> Result<Sequence, FrameError> {
 ///
 /// # Panics
 /// If the piece is too long for a frame.
-#[must_use]
 pub fn piece_head(bytes: usize) -> [u8; 4] {
     assert!(bytes <= FRAME_BYTES_MAX, "a piece of {bytes} bytes");
     u32::try_from(bytes).expect("a frame is far below 4 GiB").to_be_bytes()

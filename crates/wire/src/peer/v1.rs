@@ -29,7 +29,6 @@ const FIRST: u8 = 1;
 /// The versions of the protocol a node speaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Versions {
-    /// The oldest.
     pub oldest: u16,
     /// The newest; at least `oldest`.
     pub newest: u16,
@@ -37,7 +36,6 @@ pub struct Versions {
 
 impl Versions {
     /// The newest both speak.
-    #[must_use]
     pub fn common(self, other: Self) -> Option<u16> {
         let newest = self.newest.min(other.newest);
         (newest >= self.oldest.max(other.oldest)).then_some(newest)

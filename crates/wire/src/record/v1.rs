@@ -23,16 +23,13 @@ const SCHEMA: u8 = 1;
 /// A fact, with the tenant it belongs to: the log holds those of all tenants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredFact {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The fact.
     pub fact: Fact,
 }
 
 /// A projection, and the place of its latest change in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredHead {
-    /// The state.
     pub projection: Projection,
     /// The sequence of the latest change.
     pub sequence: u64,
@@ -68,9 +65,7 @@ pub struct StoredWatermark {
 /// A fact that was taken out of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredRemoval {
-    /// Its key.
     pub key: FactKey,
-    /// Its hash.
     pub hash: FactHash,
 }
 
@@ -277,7 +272,6 @@ impl From<RefV1<'_>> for RefDraft {
 }
 
 /// Writes a fact.
-#[must_use]
 pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     let body = match &fact.body {
         Body::Transition(transition) => BodyV1::Transition {
@@ -324,7 +318,6 @@ pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), Record
 }
 
 /// Writes a projection.
-#[must_use]
 pub fn encode_head(projection: &Projection, sequence: u64) -> Vec<u8> {
     encode(SCHEMA, &HeadV1::of(projection, sequence))
 }
@@ -335,7 +328,6 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
 }
 
 /// Writes a ref: its key and its state.
-#[must_use]
 pub fn encode_ref(key: &RefKey, state: &RefState) -> Vec<u8> {
     encode(SCHEMA, &RefRowV1::of(key, state))
 }
@@ -346,7 +338,6 @@ pub fn decode_ref(value: &[u8]) -> Result<(RefKey, RefState), RecordError> {
 }
 
 /// Writes a data directory's identity.
-#[must_use]
 pub fn encode_identity(identity: StoredIdentity) -> Vec<u8> {
     encode(SCHEMA, &IdentityV1 { node: identity.node.number(), incarnation: identity.incarnation })
 }
@@ -358,7 +349,6 @@ pub fn decode_identity(value: &[u8]) -> Result<StoredIdentity, RecordError> {
 }
 
 /// Writes a tenant's usage.
-#[must_use]
 pub fn encode_usage(usage: StoredUsage) -> Vec<u8> {
     encode(SCHEMA, &usage)
 }
@@ -369,7 +359,6 @@ pub fn decode_usage(value: &[u8]) -> Result<StoredUsage, RecordError> {
 }
 
 /// Writes the fingerprint of a set of facts.
-#[must_use]
 pub fn encode_fingerprint(fingerprint: Fingerprint) -> Vec<u8> {
     encode(SCHEMA, &FingerprintV1 { sum: fingerprint.sum, count: fingerprint.count })
 }
@@ -381,7 +370,6 @@ pub fn decode_fingerprint(value: &[u8]) -> Result<Fingerprint, RecordError> {
 }
 
 /// Writes the leaves of a block that have facts: the number of each in the block, and its fingerprint.
-#[must_use]
 pub fn encode_leaves(leaves: &[(u8, Fingerprint)]) -> Vec<u8> {
     let of_leaf = |(leaf, Fingerprint { sum, count }): &(u8, Fingerprint)| {
         LeafV1(*leaf, FingerprintV1 { sum: *sum, count: *count })
@@ -397,7 +385,6 @@ pub fn decode_leaves(value: &[u8]) -> Result<Vec<(u8, Fingerprint)>, RecordError
 }
 
 /// Writes a removal.
-#[must_use]
 pub fn encode_removal(removal: StoredRemoval) -> Vec<u8> {
     encode(SCHEMA, &RemovalV1 { key: removal.key.bytes(), hash: removal.hash.get() })
 }
@@ -409,7 +396,6 @@ pub fn decode_removal(value: &[u8]) -> Result<StoredRemoval, RecordError> {
 }
 
 /// Writes a watermark.
-#[must_use]
 pub fn encode_watermark(watermark: StoredWatermark) -> Vec<u8> {
     encode(SCHEMA, &watermark)
 }
@@ -420,7 +406,6 @@ pub fn decode_watermark(value: &[u8]) -> Result<StoredWatermark, RecordError> {
 }
 
 /// Writes a bare number: a sequence, the clock's high-water mark, the format of a store.
-#[must_use]
 pub fn encode_number(number: u64) -> Vec<u8> {
     encode(SCHEMA, &number)
 }

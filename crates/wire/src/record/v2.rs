@@ -28,7 +28,6 @@ pub struct FactLocation {
 
 impl FactLocation {
     /// The sequence of the first fact of its pack: the key of the pack.
-    #[must_use]
     pub const fn pack(self) -> u64 {
         self.sequence - self.offset as u64
     }
@@ -55,13 +54,11 @@ pub enum StoredRefs {
 /// An artifact: its projection, and what else is small.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredHead {
-    /// The state.
     pub projection: Projection,
     /// The sequence of the latest change; 0 before the first.
     pub sequence: u64,
     /// Its newest history.
     pub history: StoredHistory,
-    /// Its refs.
     pub refs: StoredRefs,
 }
 
@@ -109,7 +106,6 @@ impl TryFrom<FactLocationV2> for FactLocation {
 }
 
 /// Writes a head.
-#[must_use]
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -164,7 +160,6 @@ fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordErr
 }
 
 /// Writes a location.
-#[must_use]
 pub fn encode_location(location: FactLocation) -> Vec<u8> {
     encode(SCHEMA, &FactLocationV2(location.sequence, location.offset))
 }
@@ -184,7 +179,6 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 ///
 /// # Panics
 /// If a fact has 4 GiB.
-#[must_use]
 pub fn encode_pack(facts: &[impl AsRef<[u8]>]) -> Vec<u8> {
     let bytes: usize = facts.iter().map(|fact| LENGTH_BYTES + fact.as_ref().len()).sum();
     let mut value = Vec::with_capacity(2 + bytes);

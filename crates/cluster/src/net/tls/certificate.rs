@@ -46,7 +46,6 @@ impl Certificate {
     }
 
     /// How many whole days it is still valid after `now`: 0 on its last day, below 0 once it has expired.
-    #[must_use]
     pub fn days_left(&self, now: UnixNanos) -> i64 {
         let left = i128::from(self.not_after.get()) - i128::from(now.get());
         i64::try_from(left.div_euclid(NANOS_PER_DAY)).expect("64 bits of nanoseconds are 213,504 days")
@@ -95,7 +94,6 @@ pub enum Severity {
 
 impl Severity {
     /// Its name, for logs and programs.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Notice => "notice",
@@ -107,7 +105,6 @@ impl Severity {
 }
 
 /// The warning for a result of [`Certificate::days_left`], if one is due.
-#[must_use]
 pub const fn warning_of(days_left: i64) -> Option<Severity> {
     match days_left {
         ..0 => Some(Severity::Expired),

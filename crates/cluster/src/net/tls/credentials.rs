@@ -91,13 +91,11 @@ impl Credentials {
     }
 
     /// What the node's own certificate says: the hosts it is valid for, and until when.
-    #[must_use]
     pub const fn node(&self) -> &Certificate {
         &self.node
     }
 
     /// The trusted CAs, at least one, in the order of their file.
-    #[must_use]
     pub fn authorities(&self) -> &[Certificate] {
         &self.authorities
     }

@@ -18,35 +18,26 @@ pub enum TlsError {
          node`", path.display()
     )]
     Read {
-        /// The file.
         path: PathBuf,
         /// Why.
         source: io::Error,
     },
     /// A file is longer than [`FILE_BYTES_MAX`](super::FILE_BYTES_MAX).
     #[error("{} is longer than 1 MiB: it is not a file of certificates", path.display())]
-    TooLong {
-        /// The file.
-        path: PathBuf,
-    },
+    TooLong { path: PathBuf },
     /// A file is not PEM.
     #[error("{} is not PEM: {source}. Copy it again from where it was made", path.display())]
     Pem {
-        /// The file.
         path: PathBuf,
         /// Where it breaks off.
         source: pem::Error,
     },
     /// A file that should hold certificates holds none.
     #[error("{} holds no certificate: a section that begins with BEGIN CERTIFICATE is needed", path.display())]
-    NoCertificate {
-        /// The file.
-        path: PathBuf,
-    },
+    NoCertificate { path: PathBuf },
     /// What a file gives as a certificate is none.
     #[error("certificate {number} in {} cannot be read. Copy the file again from where it was made", path.display())]
     NotACertificate {
-        /// The file.
         path: PathBuf,
         /// Which of its certificates, counted from 1.
         number: usize,
@@ -54,7 +45,6 @@ pub enum TlsError {
     /// A certificate that is to be trusted as a CA is none: who believed it would let its owner in under any name.
     #[error("certificate {number} in {}, {subject}, is not a CA's: take it out", path.display())]
     NotACa {
-        /// The file.
         path: PathBuf,
         /// Which of its certificates, counted from 1.
         number: usize,
@@ -66,10 +56,7 @@ pub enum TlsError {
         "{} holds no private key that can be used: an unencrypted key as PEM is needed, of ECDSA, Ed25519 or RSA",
         path.display()
     )]
-    NoKey {
-        /// The file.
-        path: PathBuf,
-    },
+    NoKey { path: PathBuf },
     /// Key and certificate are not a pair.
     #[error(
         "the key in {} is not the key of the certificate in {}: put the two files in place that were made together",
@@ -84,7 +71,6 @@ pub enum TlsError {
     /// The node's certificate is over.
     #[error("the certificate in {} expired at {not_after}: make a new one with `plimsoll tls node`", path.display())]
     Expired {
-        /// The file.
         path: PathBuf,
         /// Its last moment.
         not_after: UnixNanos,
@@ -92,17 +78,13 @@ pub enum TlsError {
     /// The node's certificate has not begun.
     #[error("the certificate in {} is valid from {not_before} on: is this machine's clock right?", path.display())]
     NotYetValid {
-        /// The file.
         path: PathBuf,
         /// Its first moment.
         not_before: UnixNanos,
     },
     /// The node's certificate names no host, so that no peer could tell who it is.
     #[error("the certificate in {} names no host: make one with `plimsoll tls node --host`", path.display())]
-    NoNames {
-        /// The file.
-        path: PathBuf,
-    },
+    NoNames { path: PathBuf },
     /// The node's certificate is of another CA.
     #[error(
         "the certificate in {} is signed by none of the CAs in {}: no peer would accept it. Make it with the \
@@ -117,7 +99,6 @@ pub enum TlsError {
     /// The node's certificate is unfit in another way: say, it is not for both servers and clients.
     #[error("the certificate in {} cannot be used: {source}. Make one with `plimsoll tls node`", path.display())]
     Unfit {
-        /// The file.
         path: PathBuf,
         /// What the check found.
         source: rustls::Error,

@@ -15,7 +15,6 @@ pub const CA_FILE: &str = "ca.pem";
 pub const CA_KEY_FILE: &str = "ca.key";
 /// The certificate of a node, and those between it and the CA.
 pub const NODE_FILE: &str = "node.pem";
-/// The key of a node.
 pub const NODE_KEY_FILE: &str = "node.key";
 
 /// The most bytes of one file: hundreds of certificates, where a handful is usual.

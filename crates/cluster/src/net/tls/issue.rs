@@ -33,7 +33,6 @@ const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
 /// A certificate and its key.
 pub struct Issued {
-    /// The certificate, as PEM.
     pub certificate_pem: String,
     /// Its key, PKCS #8 as PEM, not encrypted: keep it where only its owner can read.
     pub key_pem: String,
@@ -75,10 +74,7 @@ pub enum IssueError {
     },
     /// A host is neither an IP address nor a DNS name.
     #[error("{host:?} is neither an IP address nor a DNS name: give it without port, brackets or wildcard")]
-    Host {
-        /// The host.
-        host: String,
-    },
+    Host { host: String },
     /// The CA's certificate is no certificate.
     #[error("the CA's certificate cannot be read: one at least, as PEM, is needed")]
     CaCertificate,

@@ -21,52 +21,27 @@ pub const GOAL_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     /// Creates or replaces a directive.
-    Put {
-        /// The directive.
-        id: DirectiveId,
-        /// The new content.
-        content: Content,
-        /// The precondition.
-        expected: Expected,
-    },
+    Put { id: DirectiveId, content: Content, expected: Expected },
     /// Changes some fields of a directive.
     Patch {
-        /// The directive.
         id: DirectiveId,
         /// The new content.
         patch: Patch,
-        /// The precondition.
         expected: Expected,
     },
     /// Retires a directive. Its revisions stay.
-    Retire {
-        /// The directive.
-        id: DirectiveId,
-        /// The precondition.
-        expected: Expected,
-    },
+    Retire { id: DirectiveId, expected: Expected },
     /// Reports the state of a pull request that a directive has named. Older versions know its event.
-    ReportPullRequest {
-        /// The pull request.
-        url: PullRequestUrl,
-        /// Its state.
-        state: PullRequestState,
-    },
+    ReportPullRequest { url: PullRequestUrl, state: PullRequestState },
     /// Reports the state of any pull request, with the time of the change.
     RecordPullRequest(Report),
     /// Reports the commit that has merged any pull request. A later report corrects an earlier one.
-    RecordMerge {
-        /// The pull request.
-        url: PullRequestUrl,
-        /// The commit.
-        commit: CommitId,
-    },
+    RecordMerge { url: PullRequestUrl, commit: CommitId },
 }
 
 /// The editable fields of a directive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
-    /// Its heading.
     pub title: Option<Title>,
     /// The text, with lines that end in LF and no byte order mark.
     pub goal: Arc<str>,
@@ -79,7 +54,6 @@ pub struct Content {
 /// Changes to the editable fields. `Some(None)` clears a field.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Patch {
-    /// Its heading.
     pub title: Option<Option<Title>>,
     /// The text, as in [`Content`].
     pub goal: Option<Arc<str>>,
@@ -106,16 +80,13 @@ pub struct WriteDraft {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{field} {rule}")]
 pub struct Invalid {
-    /// The field.
     pub field: &'static str,
-    /// The rule.
     pub rule: Rule,
 }
 
 /// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
-    /// A rule of texts.
     #[error(transparent)]
     Text(#[from] TextRule),
     /// A rule of addresses.
@@ -183,7 +154,6 @@ fn goal_of(text: &str) -> Result<Arc<str>, TextRule> {
 
 impl Command {
     /// The text in the command, if it has one.
-    #[must_use]
     pub const fn goal(&self) -> Option<&Arc<str>> {
         match self {
             Self::Put { content, .. } => Some(&content.goal),

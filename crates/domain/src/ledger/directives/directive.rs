@@ -25,9 +25,7 @@ text_newtype! {
 /// A directive, as it is after an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Directive {
-    /// Its name.
     pub id: DirectiveId,
-    /// Its heading.
     pub title: Option<Title>,
     /// The text, in Markdown.
     pub goal: Text,
@@ -56,13 +54,10 @@ pub struct Directive {
 /// The immutable text of a directive at the time when a pull request was raised for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Revision {
-    /// The directive.
     pub directive: DirectiveId,
     /// Its number among those of the directive.
     pub number: RevisionNumber,
-    /// The text.
     pub content: Text,
-    /// The pull request.
     pub pull_request: PullRequestUrl,
     /// The branch of the pull request.
     pub branch: Option<BranchName>,

@@ -22,10 +22,8 @@ pub const PULL_REQUEST_REVISIONS_MAX: usize = 100;
 /// organization, and a few megabytes. Only `judge` knows it, so it may change.
 pub const UNNAMED_PULL_REQUESTS_MAX: u64 = 10_000;
 
-/// The state of a pull request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PullRequestState {
-    /// It is open.
     Open,
     /// It was closed without a merge. It may be opened again.
     Closed,
@@ -38,7 +36,6 @@ impl PullRequestState {
     pub const ALL: [Self; 3] = [Self::Open, Self::Closed, Self::Merged];
 
     /// Its name in the API.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -70,7 +67,6 @@ impl FromStr for PullRequestState {
 /// The ledger's record of a pull request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PullRequest {
-    /// Its address.
     pub url: PullRequestUrl,
     /// Its state, as reported last.
     pub state: PullRequestState,
@@ -88,9 +84,7 @@ pub struct PullRequest {
 /// stays when the record of a pull request without a directive is evicted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MergeCommit {
-    /// The pull request.
     pub url: PullRequestUrl,
-    /// The commit.
     pub commit: CommitId,
     /// The event that reported it.
     pub reported_by: Sequence,
@@ -101,13 +95,10 @@ pub struct MergeCommit {
 /// A report about a pull request, from a forge or a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The pull request.
     pub url: PullRequestUrl,
-    /// Its state.
     pub state: PullRequestState,
     /// When the forge had changed the pull request last. Without it, the report is as new as its arrival.
     pub updated_at: Option<UnixNanos>,
-    /// The repository that it is in.
     pub repository: Option<RepositoryId>,
 }
 
@@ -128,13 +119,11 @@ pub enum News {
 
 impl PullRequest {
     /// Whether a directive has named it.
-    #[must_use]
     pub const fn is_named(&self) -> bool {
         !self.revisions.is_empty()
     }
 
     /// The effect of a report. Forges give times in seconds; within one second, the report that arrives last wins.
-    #[must_use]
     pub fn news(&self, report: &Report) -> News {
         let is_older = report.updated_at.zip(self.updated_at).is_some_and(|(reported, known)| reported < known);
         let is_elsewhere = report.repository.zip(self.repository).is_some_and(|(reported, known)| reported != known);

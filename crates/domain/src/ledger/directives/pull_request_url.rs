@@ -24,7 +24,6 @@ text_accessors!(PullRequestUrl);
 /// A text that is no address of a pull request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NotAPullRequest {
-    /// Too long.
     #[error("must have at most {URL_BYTES_MAX} bytes, and has {0}")]
     TooLong(usize),
     /// Not an address of the web.
@@ -33,7 +32,6 @@ pub enum NotAPullRequest {
     /// There is no host, or something that may be a password before it.
     #[error("must have a host after the scheme, and no user name")]
     Host,
-    /// No path.
     #[error("must have a path that names the pull request, as https://github.com/acme/web/pull/7")]
     NoPath,
     /// Another page of GitHub.
@@ -96,14 +94,12 @@ impl PullRequestUrl {
     }
 
     /// The scheme and host of the forge, as `https://github.com`.
-    #[must_use]
     pub fn forge(&self) -> &str {
         let host = self.0.find("://").map_or(0, |scheme| scheme + 3);
         self.0[host..].find('/').map_or(&self.0, |end| &self.0[..host + end])
     }
 
     /// The address of the repository, as `https://github.com/acme/web`, where the forge has addresses like those of GitHub.
-    #[must_use]
     pub fn repository(&self) -> Option<&str> {
         self.in_repository().map(|(repository, _)| repository)
     }

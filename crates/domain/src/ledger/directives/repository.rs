@@ -17,19 +17,15 @@ impl RepositoryId {
     pub const MAX: u64 = (1 << 53) - 1;
 
     /// The one with this number, which was parsed before.
-    #[must_use]
     pub const fn new(number: u64) -> Self {
         Self(number)
     }
 
     /// Validates a number from outside: `None` if it is over [`RepositoryId::MAX`].
-    #[must_use]
     pub const fn parse(number: u64) -> Option<Self> {
         if number <= Self::MAX { Some(Self(number)) } else { None }
     }
 
-    /// Its number.
-    #[must_use]
     pub const fn number(self) -> u64 {
         self.0
     }

@@ -10,20 +10,14 @@ use crate::ledger::packages::{PackageId, Subject};
 pub enum Command {
     /// Records what runs there, and creates the environment if it is new.
     Deploy {
-        /// The environment.
         name: EnvironmentName,
         /// What runs.
         target: Target,
-        /// The URL of the environment.
         url: Option<EnvironmentUrl>,
-        /// The precondition.
         expected: Expected,
     },
-    /// Deletes it.
     Delete {
-        /// The environment.
         name: EnvironmentName,
-        /// The precondition.
         expected: Expected,
     },
 }

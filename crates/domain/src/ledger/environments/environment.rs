@@ -21,7 +21,6 @@ text_newtype! {
 /// A place where software runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Environment {
-    /// Its name.
     pub name: EnvironmentName,
     /// Its first deployment since it was last deleted.
     pub created_by: Sequence,
@@ -40,7 +39,6 @@ pub struct Deployment {
     pub package: Option<DeployedPackage>,
     /// The subject of the package, or the commit as it was reported.
     pub subject: Subject,
-    /// The URL of the environment.
     pub url: Option<EnvironmentUrl>,
     /// The caller that reported it.
     pub deployed_by: Actor,
@@ -51,24 +49,19 @@ pub struct Deployment {
 /// The names of a package, which outlive it in the history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeployedPackage {
-    /// Its id.
     pub id: PackageId,
-    /// Its name.
     pub name: PackageName,
-    /// The digest of its manifest.
     pub manifest_digest: Digest,
 }
 
 impl Deployment {
     /// The version of the environment while this runs. It is the number of the event, above the floor of its epoch. So an environment
     /// that is deleted and created again never repeats a version.
-    #[must_use]
     pub fn version_in(&self, epochs: &Epochs) -> Version {
         Version::new(epochs.floor_at(self.sequence) + self.sequence.number())
     }
 
     /// The version in a ledger that was never restored or recovered.
-    #[must_use]
     #[deprecated(note = "use `version_in`, which is also right after a restore")]
     pub const fn version(&self) -> Version {
         Version::new(self.sequence.number())

@@ -23,43 +23,32 @@ pub enum Command {
     Create {
         /// A new, unused id.
         id: PackageId,
-        /// Its description.
         content: Content,
         /// Until when it is kept.
         expires_at: Option<UnixNanos>,
     },
     /// Adds a file, whose bytes are on disks.
     AddFile {
-        /// The package.
         package: PackageId,
-        /// The file.
         file: NewFile,
         /// The GC watermark of a new blob: the event up to which its replicas' nodes had already deleted dropped blobs.
         kept_since: Sequence,
     },
     /// Closes a package.
     Finalize {
-        /// The package.
         package: PackageId,
         /// The provenance that the producer states.
         provenance: Texts,
         /// The version of the package that the manifest describes.
         version: Version,
-        /// The manifest.
         manifest: Manifest,
     },
     /// Changes how long a package is kept.
-    ChangeRetention {
-        /// The package.
-        package: PackageId,
-        /// The change.
-        change: Retention,
-    },
+    ChangeRetention { package: PackageId, change: Retention },
     /// Deletes a package, regardless of its expiry time.
     Delete(PackageId),
     /// Drops files of an expired package.
     DropFiles {
-        /// The package.
         package: PackageId,
         /// Where they are; none where the package has none any more. At most [`super::DROPPED_AT_ONCE`].
         paths: BTreeSet<RelativePath>,
@@ -76,11 +65,9 @@ const ADDRESS_BYTES: usize = 71;
 pub struct Content {
     /// The name, which need not be unique.
     pub name: PackageName,
-    /// The producer.
     pub producer: Producer,
     /// The subject, such as a commit.
     pub subject: Subject,
-    /// The retention class.
     pub retention_class: RetentionClass,
     /// Free-form metadata.
     pub metadata: Texts,
@@ -89,13 +76,11 @@ pub struct Content {
 /// A file that is to be in a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewFile {
-    /// Its path.
     pub path: RelativePath,
     /// The type of its bytes.
     pub media_type: MediaType,
     /// Whether the file is executable.
     pub is_executable: bool,
-    /// Its bytes.
     pub blob: Blob,
 }
 
@@ -118,22 +103,18 @@ pub struct CreateDraft {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{field} {rule}")]
 pub struct Invalid {
-    /// The field.
     pub field: &'static str,
-    /// The rule.
     pub rule: Rule,
 }
 
 /// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
-    /// A rule of texts.
     #[error(transparent)]
     Text(#[from] TextRule),
     /// A rule of texts by name.
     #[error(transparent)]
     Texts(#[from] TextsRule),
-    /// A rule of paths.
     #[error(transparent)]
     Path(#[from] PathRule),
     /// A rule of media types.
@@ -172,7 +153,6 @@ fn required<Value>(
 
 impl Command {
     /// About how many bytes its event has.
-    #[must_use]
     pub fn event_bytes(&self) -> usize {
         match self {
             Self::Create { content, .. } => content.metadata.bytes(),

@@ -11,13 +11,11 @@ pub struct Facet(u128);
 
 impl Facet {
     /// The one with this digest.
-    #[must_use]
     pub const fn new(digest: u128) -> Self {
         Self(digest)
     }
 
     /// Its digest. Keys contain it, so it must never change.
-    #[must_use]
     pub const fn digest(self) -> u128 {
         self.0
     }
@@ -30,60 +28,49 @@ impl Facet {
     }
 
     /// All packages.
-    #[must_use]
     pub fn all() -> Self {
         Self::named("all", &[])
     }
 
     /// Those that are called so.
-    #[must_use]
     pub fn name(name: &PackageName) -> Self {
         Self::named("name", &[name.as_str()])
     }
 
-    /// Those of a producer.
-    #[must_use]
     pub fn producer(producer: &Producer) -> Self {
         Self::named("producer", &[producer.as_str()])
     }
 
     /// Those about a subject.
-    #[must_use]
     pub fn subject(subject: &Subject) -> Self {
         Self::named("subject", &[subject.as_str()])
     }
 
     /// Those that are kept equally long.
-    #[must_use]
     pub fn retention_class(class: &RetentionClass) -> Self {
         Self::named("retention_class", &[class.as_str()])
     }
 
     /// Those that are finalised, or those that are not.
-    #[must_use]
     pub fn status(is_finalized: bool) -> Self {
         Self::named("status", &[if is_finalized { "finalized" } else { "open" }])
     }
 
     /// Those with this manifest.
-    #[must_use]
     pub fn manifest(digest: &Digest) -> Self {
         Self::named("manifest", &[&digest.to_string()])
     }
 
     /// Those that had this manifest, and were deleted.
-    #[must_use]
     pub fn deleted_manifest(digest: &Digest) -> Self {
         Self::named("deleted manifest", &[&digest.to_string()])
     }
 
     /// Those whose metadata has this entry.
-    #[must_use]
     pub fn metadata(name: &str, text: &str) -> Self {
         Self::named("metadata", &[name, text])
     }
 
-    /// Those of a package.
     pub(super) fn of(package: &Package) -> Vec<Self> {
         let mut facets = vec![
             Self::all(),

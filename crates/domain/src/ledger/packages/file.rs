@@ -22,7 +22,6 @@ pub struct NotASha256;
 /// Bytes that are kept outside the ledger. Their BLAKE3 hash names them within their tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Blob {
-    /// Their name.
     pub digest: Digest,
     /// Their other hash.
     pub sha256: Sha256,
@@ -33,7 +32,6 @@ pub struct Blob {
 /// A file of a package. It never changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct File {
-    /// Its package.
     pub package: PackageId,
     /// Where it is there.
     pub path: RelativePath,
@@ -43,7 +41,6 @@ pub struct File {
     pub media_type: MediaType,
     /// Whether the file is executable.
     pub is_executable: bool,
-    /// Its bytes.
     pub blob: Blob,
     /// The event that brought it.
     pub ingested_by: Sequence,
@@ -52,8 +49,6 @@ pub struct File {
 }
 
 impl File {
-    /// Its name.
-    #[must_use]
     pub const fn id(&self) -> FileId {
         FileId { package: self.package, event: self.ingested_by }
     }

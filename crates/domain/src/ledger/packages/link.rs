@@ -15,7 +15,6 @@ pub const LINK_TARGET_BYTES_MAX: usize = 4_095;
 ///
 /// `..` may stand at the beginning only. There it leaves folders, which no file of the package can be. After a name it could leave the
 /// target of another link, which may be anywhere in the package, and so lead out of it.
-#[must_use]
 pub fn link_target<'a>(path: &RelativePath, bytes: &'a [u8]) -> Option<&'a str> {
     let target = std::str::from_utf8(bytes).ok()?;
     let is_plain = !target.contains(|character: char| character.is_control() || character == '\\');

@@ -54,9 +54,7 @@ hex_id! {
 /// Names a file: its package, and the event that brought it there. Its text is the id of the package, `-`, and a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId {
-    /// The package.
     pub package: PackageId,
-    /// The event.
     pub event: Sequence,
 }
 
@@ -130,7 +128,6 @@ pub enum TextsRule {
     Text {
         /// The name of the entry.
         name: String,
-        /// The rule.
         rule: TextRule,
     },
 }
@@ -190,19 +187,16 @@ impl Texts {
     }
 
     /// A copy, for serialization.
-    #[must_use]
     pub fn to_map(&self) -> BTreeMap<String, String> {
         self.iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect()
     }
 
     /// The bytes of names and texts, taken together.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.iter().map(|(name, text)| name.len() + text.len()).sum()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -32,11 +32,9 @@ pub struct Package {
     pub id: PackageId,
     /// The name, which need not be unique.
     pub name: PackageName,
-    /// The producer.
     pub producer: Producer,
     /// The subject, such as a commit.
     pub subject: Subject,
-    /// The retention class.
     pub retention_class: RetentionClass,
     /// Until when it is kept; `None` is for ever.
     pub expires_at: Option<UnixNanos>,
@@ -66,13 +64,11 @@ pub struct Package {
 
 impl Package {
     /// Whether it has expired or was deleted, and so is hidden.
-    #[must_use]
     pub const fn is_expired(&self) -> bool {
         self.files_until.is_some()
     }
 
     /// How long its time has to be over before it expires: as long as it was to be kept, and [`EXPIRY_DELAY_MAX`] at most.
-    #[must_use]
     pub fn expires_after(&self) -> Duration {
         let kept = self.expires_at.map_or(0, |until| until.get().saturating_sub(self.created_at.get()));
         // It was made while the clock was ahead.
@@ -80,7 +76,6 @@ impl Package {
     }
 
     /// The time at which it expires or, after that, loses its files.
-    #[must_use]
     pub const fn due_at(&self) -> Option<UnixNanos> {
         match self.files_until {
             Some(files_until) => Some(files_until),
@@ -93,7 +88,6 @@ impl Package {
 /// The result of finalising a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finalized {
-    /// The digest of its manifest.
     pub manifest_digest: Digest,
     /// How many bytes that has.
     pub manifest_size: u64,
@@ -110,7 +104,6 @@ pub enum Retention {
     Extended {
         /// The new expiry time.
         expires_at: UnixNanos,
-        /// The reason.
         reason: Reason,
     },
     /// It is put on hold, and does not expire.
@@ -126,7 +119,6 @@ pub enum Retention {
     Restored {
         /// The new expiry time.
         expires_at: UnixNanos,
-        /// The reason.
         reason: Reason,
     },
 }
@@ -136,7 +128,6 @@ pub enum Retention {
 pub struct DeletedPackage {
     /// The permanent id.
     pub id: PackageId,
-    /// Its name.
     pub name: PackageName,
     /// The digest of its manifest, if it was closed.
     pub manifest: Option<Digest>,

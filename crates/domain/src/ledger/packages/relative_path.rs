@@ -29,7 +29,6 @@ pub enum PathRule {
     /// A character that some systems do not take in names.
     #[error("must not contain control characters or backslashes; there is U+{code:04X} at byte {at}")]
     Character {
-        /// The character.
         code: u32,
         /// Its byte offset.
         at: usize,
@@ -77,7 +76,6 @@ impl RelativePath {
     }
 
     /// The form by which it is compared.
-    #[must_use]
     pub fn compared(&self) -> ComparedPath {
         let folded: String = self.0.chars().flat_map(folded).collect();
         ComparedPath(if *folded == *self.0 { Arc::clone(&self.0) } else { folded.into() })
@@ -94,7 +92,6 @@ text_accessors!(ComparedPath);
 
 impl ComparedPath {
     /// The one with this text, which [`RelativePath::compared`] has made.
-    #[must_use]
     pub fn new(text: impl Into<Arc<str>>) -> Self {
         Self(text.into())
     }

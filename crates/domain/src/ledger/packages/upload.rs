@@ -13,7 +13,6 @@ use crate::timestamp::UnixNanos;
 /// An upload, as it is after an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Upload {
-    /// Its name.
     pub id: UploadId,
     /// How many bytes there will be, where the client has said so.
     pub length: Option<u64>,
@@ -34,7 +33,6 @@ pub struct Upload {
 /// A request to change an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadCommand {
-    /// Begins it.
     Begin {
         /// A new, unused id.
         id: UploadId,
@@ -45,20 +43,16 @@ pub enum UploadCommand {
     },
     /// Adds the next bytes, which are on disks.
     AddPart {
-        /// The upload.
         upload: UploadId,
         /// The offset of the part.
         offset: u64,
-        /// The bytes.
         blob: Blob,
         /// The new expiry time.
         expires_at: UnixNanos,
         /// As that of a file: see [`super::Command::AddFile`].
         kept_since: Sequence,
     },
-    /// Ends it.
     End {
-        /// The upload.
         upload: UploadId,
         /// The resulting file, or `None` if the upload is aborted.
         file: Option<FileId>,
@@ -67,7 +61,6 @@ pub enum UploadCommand {
     },
     /// Drops obsolete parts, and finally the upload.
     DropParts {
-        /// The upload.
         upload: UploadId,
         /// Where they begin; at most [`super::DROPPED_AT_ONCE`].
         parts: Vec<u64>,
@@ -79,7 +72,6 @@ pub enum UploadCommand {
 pub enum UploadEvent {
     /// It was begun.
     Begun {
-        /// Its name.
         id: UploadId,
         /// How many bytes there will be, if that is known.
         length: Option<u64>,
@@ -88,18 +80,15 @@ pub enum UploadEvent {
     },
     /// It has more bytes.
     Continued {
-        /// The upload.
         upload: UploadId,
         /// The offset of the part.
         offset: u64,
-        /// The bytes.
         blob: Blob,
         /// The new expiry time.
         expires_at: UnixNanos,
     },
     /// It was ended.
     Ended {
-        /// The upload.
         upload: UploadId,
         /// The resulting file, or `None` if the upload was aborted.
         file: Option<FileId>,
@@ -108,7 +97,6 @@ pub enum UploadEvent {
     },
     /// Parts were dropped. The upload itself is removed if it has none left and has expired.
     PartsDropped {
-        /// The upload.
         upload: UploadId,
         /// Where they began.
         parts: Vec<u64>,
@@ -119,19 +107,16 @@ pub enum UploadEvent {
 
 impl Upload {
     /// Whether more can come.
-    #[must_use]
     pub fn is_open(&self, now: UnixNanos) -> bool {
         self.ended_at.is_none() && self.expires_at > now
     }
 
     /// Its time in the index of due uploads: see [`Self::is_due`].
-    #[must_use]
     pub fn due_at(&self) -> UnixNanos {
         self.ended_at.filter(|_| self.parts > 0).unwrap_or(self.expires_at)
     }
 
     /// Whether cleanup is due: of the parts once the upload has ended, and of the upload once it has expired. Until then a retry finds it.
-    #[must_use]
     pub fn is_due(&self, now: UnixNanos) -> bool {
         // The time of its end may be ahead of all clocks.
         (self.ended_at.is_some() && self.parts > 0) || self.expires_at <= now

@@ -10,7 +10,6 @@ use crate::ledger::rows::{self, Change, Key, Row, Rows};
 use crate::ledger::ruling::{Refusal, Ruling, Times};
 use crate::timestamp::UnixNanos;
 
-/// Judges a command.
 pub(super) fn judge<State: Rows>(state: &State, command: &UploadCommand, times: Times) -> Result<Ruling, State::Error> {
     let refused = |refusal| Ok(Ruling::Refused(refusal));
     let happened = |event| Ok(Ruling::Event(EventBody::Packages(Event::Upload(event))));

@@ -9,7 +9,6 @@ use crate::timestamp::UnixNanos;
 /// One build for a request. Only the holder of its lease may start the build, and only once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// Its UUID.
     pub mark: Mark,
     /// The name of the worker or CI system.
     pub runner: Label,
@@ -29,7 +28,6 @@ pub struct Attempt {
 
 impl Attempt {
     /// How it ended.
-    #[must_use]
     pub fn outcome(&self) -> Option<AttemptOutcome> {
         self.end.as_ref().map(|end| end.outcome)
     }
@@ -38,7 +36,6 @@ impl Attempt {
 /// A build at a CI system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Run {
-    /// Its id there.
     pub id: Label,
     /// Its page for people.
     pub url: Option<Label>,
@@ -57,7 +54,6 @@ pub struct AttemptEnd {
 
 impl AttemptEnd {
     /// An end without a log.
-    #[must_use]
     pub fn new(outcome: AttemptOutcome, detail: &str) -> Self {
         Self { outcome, detail: Label::new(detail), log: None }
     }
@@ -88,7 +84,6 @@ impl AttemptOutcome {
         [Self::Succeeded, Self::Failed, Self::TimedOut, Self::Cancelled, Self::NotStarted, Self::Lost, Self::Returned];
 
     /// Its name in the API and in events.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
@@ -102,13 +97,11 @@ impl AttemptOutcome {
     }
 
     /// The outcome with this name.
-    #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|outcome| outcome.name() == name)
     }
 
     /// The colour, if a build ran.
-    #[must_use]
     pub const fn colour(self) -> Option<Colour> {
         match self {
             Self::Succeeded => Some(Colour::Green),

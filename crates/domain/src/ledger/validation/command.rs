@@ -14,9 +14,7 @@ const EVENT_BYTES_USUAL: usize = 2 << 10;
 /// A request to change a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
-    /// The queue.
     pub queue: QueueName,
-    /// The change.
     pub action: Action,
 }
 
@@ -35,7 +33,6 @@ pub enum Action {
         /// The line's latest event from before the branch was read. If there is a later one, the update is refused: a slow reader would
         /// look like a force push to an older commit.
         expected: Option<Sequence>,
-        /// The change.
         update: LineUpdate,
     },
     /// Makes sure that the head has a request.
@@ -47,7 +44,6 @@ pub enum Action {
     },
     /// Grants the lease on the next attempt of a request.
     Take {
-        /// The new attempt.
         attempt: AttemptId,
         /// The name of the worker or CI system.
         runner: Label,
@@ -56,7 +52,6 @@ pub enum Action {
     },
     /// Records where an attempt is built, or that it has started.
     Progress {
-        /// The attempt.
         attempt: AttemptId,
         /// The build at a CI system.
         run: Option<Run>,
@@ -65,7 +60,6 @@ pub enum Action {
     },
     /// Ends an attempt.
     Finish {
-        /// The attempt.
         attempt: AttemptId,
         /// How it ended.
         end: AttemptEnd,
@@ -78,7 +72,6 @@ pub enum Action {
     AdvanceWebhook {
         /// The name of the webhook.
         webhook: Label,
-        /// The event.
         up_to: Sequence,
     },
 }
@@ -86,9 +79,7 @@ pub enum Action {
 /// Names an attempt within its queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AttemptId {
-    /// Its request.
     pub request: RequestNumber,
-    /// Its mark.
     pub mark: Mark,
 }
 

@@ -23,7 +23,6 @@ pub struct Commit {
 
 impl Commit {
     /// Its approximate size in an event.
-    #[must_use]
     pub fn event_bytes(&self) -> usize {
         let ids = (1 + self.merged.len()) * (self.id.as_str().len() + 2);
         80 + ids + self.title.as_str().len() + self.author.as_str().len()
@@ -50,7 +49,6 @@ pub enum Colour {
 
 impl Colour {
     /// Its name in the API.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Green => "green",
@@ -59,7 +57,6 @@ impl Colour {
     }
 
     /// How broken the commit is, from 0 to 1.
-    #[must_use]
     pub const fn degree(self) -> f64 {
         match self {
             Self::Green => 0.0,
@@ -73,7 +70,6 @@ impl Colour {
 pub struct Verdict {
     /// Green or red.
     pub colour: Colour,
-    /// The request.
     pub request: RequestNumber,
     /// When it was recorded.
     pub at: UnixNanos,
@@ -82,9 +78,7 @@ pub struct Verdict {
 /// A commit on the line that has a verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineVerdict {
-    /// Its position.
     pub position: LinePosition,
-    /// The commit.
     pub commit: CommitId,
     /// Its latest verdict.
     pub verdict: Verdict,

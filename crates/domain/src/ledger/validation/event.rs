@@ -9,7 +9,6 @@ use crate::ledger::numbers::Sequence;
 /// A change to a queue, with all its consequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// The name of the queue.
     pub name: QueueName,
     /// The queue's previous event, by which its history is read without the other events of its tenant. 0 for the first one.
     pub previous: Sequence,
@@ -53,7 +52,6 @@ pub enum Notice {
     Started(RequestNumber),
     /// It has a verdict.
     Recorded {
-        /// The request.
         request: RequestNumber,
         /// Whether the trunk has another colour than after the previous verdict. Its first verdict counts as a change.
         has_colour_changed: bool,

@@ -29,13 +29,11 @@ count_newtype! {
 
 impl RequestNumber {
     /// The id that clients see: `request/<queue>/<number>`.
-    #[must_use]
     pub fn id(self, queue: &QueueName) -> String {
         format!("request/{queue}/{self}")
     }
 
     /// Reads a positive decimal number without sign or leading zero that fits into an `i64`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let number: i64 = text.parse().ok().filter(|_| text.starts_with(|first| matches!(first, '1'..='9')))?;
         Some(Self::new(number.unsigned_abs()))
@@ -62,7 +60,6 @@ impl CommitId {
     }
 
     /// The first seven digits, for messages.
-    #[must_use]
     pub fn short(&self) -> &str {
         &self.0[..7]
     }
@@ -80,7 +77,6 @@ impl Label {
     pub const BYTES_MAX: usize = 512;
 
     /// Cuts a text to [`Label::BYTES_MAX`], and replaces control characters with spaces.
-    #[must_use]
     pub fn new(text: &str) -> Self {
         Self(text[..text.floor_char_boundary(Self::BYTES_MAX)].replace(char::is_control, " ").trim().into())
     }
@@ -92,7 +88,6 @@ pub struct Mark(Uuid);
 
 impl Mark {
     /// A UUID of version 7.
-    #[must_use]
     pub const fn new(now: UnixNanos, random: &[u8; 10]) -> Self {
         Self(Builder::from_unix_timestamp_millis(now.get() / 1_000_000, random).into_uuid())
     }

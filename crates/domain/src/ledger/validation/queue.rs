@@ -29,7 +29,6 @@ pub struct Queue {
     pub last_validated: Option<LineVerdict>,
     /// The colour of the trunk after the latest verdict. A force push may have changed the colour since, without a notice.
     pub announced_colour: Option<Colour>,
-    /// The number of the latest request.
     pub latest_request: RequestNumber,
     /// The requests that wait for a slot, oldest first.
     pub waiting: Vec<RequestNumber>,
@@ -50,7 +49,6 @@ pub struct Line {
     pub first: LinePosition,
     /// The position of the head.
     pub last: LinePosition,
-    /// The head.
     pub head: CommitId,
     /// The event that last changed the line.
     pub changed_by: Sequence,
@@ -59,7 +57,6 @@ pub struct Line {
 /// The result of moving the promoted ref to a green commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Promotion {
-    /// The commit.
     pub commit: CommitId,
     /// Why it failed.
     pub error: Option<Label>,
@@ -67,25 +64,21 @@ pub struct Promotion {
 
 impl Queue {
     /// The head of the branch.
-    #[must_use]
     pub fn head(&self) -> Option<&CommitId> {
         self.line.as_ref().map(|line| &line.head)
     }
 
     /// The colour of the trunk: that of its newest commit with a verdict.
-    #[must_use]
     pub fn colour(&self) -> Option<Colour> {
         self.last_validated.as_ref().map(|last| last.verdict.colour)
     }
 
     /// How many commits the head is ahead of the last green one.
-    #[must_use]
     pub fn commits_since_green(&self) -> Option<u64> {
         self.line.as_ref()?.last.number().checked_sub(self.last_green.as_ref()?.position.number())
     }
 
     /// Whether a waiting request would be admitted.
-    #[must_use]
     pub const fn has_free_slot(&self) -> bool {
         !self.is_paused && self.processing.len() < self.slots as usize
     }

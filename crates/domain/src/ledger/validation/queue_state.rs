@@ -11,9 +11,7 @@ use crate::ledger::rows::{Key, OTHER_KIND, Row, Rows};
 /// One queue within the state of a tenant.
 #[derive(Debug)]
 pub struct QueueState<'a, State> {
-    /// The state of the tenant.
     pub tenant: &'a State,
-    /// The queue.
     pub name: &'a QueueName,
 }
 
@@ -33,7 +31,6 @@ impl<State: Rows> QueueState<'_, State> {
         read!(self, Queue)
     }
 
-    /// A request.
     pub fn request(&self, number: RequestNumber) -> Result<Option<Request>, State::Error> {
         read!(self, Request(number))
     }
@@ -68,7 +65,6 @@ impl<State: Rows> QueueState<'_, State> {
         read!(self, CommitRequests(commit.clone()))
     }
 
-    /// The latest request for a commit.
     pub fn latest_request(&self, commit: &CommitId) -> Result<Option<Request>, State::Error> {
         self.commit_requests(commit)?.map(|requests| self.known_request(requests.latest)).transpose()
     }

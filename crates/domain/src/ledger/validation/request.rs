@@ -22,9 +22,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 /// One validation of a queue at one commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// Its number.
     pub number: RequestNumber,
-    /// The commit.
     pub commit: CommitId,
     /// The title of the commit.
     pub title: Label,
@@ -34,7 +32,6 @@ pub struct Request {
     pub retries: u32,
     /// Whether a full build was asked for. Such a request is not superseded.
     pub is_forced: bool,
-    /// Its state.
     pub state: RequestState,
     /// When it entered that state.
     pub state_since: UnixNanos,
@@ -46,7 +43,6 @@ pub struct Request {
     pub admitted_at: Option<UnixNanos>,
     /// The green ancestor that an incremental build starts from. It is chosen at admission.
     pub base: Option<CommitId>,
-    /// The request that superseded it.
     pub superseded_by: Option<RequestNumber>,
     /// If it was cancelled or given up: the time from which an ingest makes a new request.
     pub retry_at: Option<UnixNanos>,
@@ -86,7 +82,6 @@ impl RequestState {
     ];
 
     /// Its name in the API and in events.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Accepted => "accepted",
@@ -102,25 +97,21 @@ impl RequestState {
 
 impl Request {
     /// The attempt that has not ended.
-    #[must_use]
     pub fn open_attempt(&self) -> Option<&Attempt> {
         self.attempts.last().filter(|attempt| attempt.end.is_none())
     }
 
     /// Whether it has a slot, and waits for a runner to take its next attempt.
-    #[must_use]
     pub fn awaits_runner(&self) -> bool {
         self.state == RequestState::Processing && self.open_attempt().is_none()
     }
 
     /// When it last changed its state, or an attempt ended.
-    #[must_use]
     pub fn waiting_since(&self) -> UnixNanos {
         self.attempts.last().and_then(|attempt| attempt.ended_at).unwrap_or(self.state_since)
     }
 
     /// Its verdict, if it has succeeded or failed.
-    #[must_use]
     pub const fn verdict(&self) -> Option<Verdict> {
         let colour = match self.state {
             RequestState::Succeeded => Colour::Green,
@@ -131,13 +122,11 @@ impl Request {
     }
 
     /// Whether it succeeded after a red build.
-    #[must_use]
     pub fn is_flaky(&self) -> bool {
         self.state == RequestState::Succeeded && self.red_builds() > 0
     }
 
     /// The name of its strategy, once that is known.
-    #[must_use]
     pub const fn strategy(&self) -> Option<&'static str> {
         match self.base {
             Some(_) => Some("incremental_since_green"),
@@ -147,7 +136,6 @@ impl Request {
     }
 
     /// Why it ended, in the vocabulary of Stovepipe.
-    #[must_use]
     pub fn outcome_reason(&self) -> Option<&'static str> {
         Some(match (self.state, self.outcomes().next_back()) {
             (RequestState::Accepted | RequestState::Processing, _) => return None,

@@ -11,9 +11,7 @@ use crate::ledger::numbers::Sequence;
 pub enum QueueKey {
     /// The queue itself.
     Queue,
-    /// A request.
     Request(RequestNumber),
-    /// A commit of the line.
     Commit(LinePosition),
     /// The index of the line by commit id, merged commits included.
     Location(CommitId),
@@ -25,7 +23,6 @@ pub enum QueueKey {
     Webhook(Label),
 }
 
-/// A row of a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QueueRow {
     /// See [`QueueKey::Queue`].
@@ -45,8 +42,6 @@ pub enum QueueRow {
 }
 
 impl QueueRow {
-    /// Its key.
-    #[must_use]
     pub fn key(&self) -> QueueKey {
         match self {
             Self::Queue(_) => QueueKey::Queue,

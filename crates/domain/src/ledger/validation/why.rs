@@ -51,7 +51,6 @@ pub enum Reason {
 
 impl Reason {
     /// Its name in the API.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::NotOnBranch => "not_on_branch",

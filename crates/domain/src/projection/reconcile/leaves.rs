@@ -27,12 +27,10 @@ impl fmt::Debug for Leaves {
 
 impl Leaves {
     /// The fingerprint of the facts of a range.
-    #[must_use]
     pub fn fingerprint(&self, range: Range) -> Fingerprint {
         self.0[range.leaves()].iter().copied().fold(Fingerprint::default(), Fingerprint::and)
     }
 
-    /// Adds a fact.
     pub fn add(&mut self, key: FactKey, hash: FactHash) {
         let leaf = self.leaf_mut(key);
         *leaf = leaf.and(Fingerprint { sum: hash.get(), count: 1 });

@@ -26,33 +26,27 @@ impl Range {
     pub const LEAVES: usize = 1 << (4 * Self::DEPTH_MAX);
 
     /// The range of the keys that begin with the `depth` nibbles of `index`; `None` where there is none.
-    #[must_use]
     pub const fn new(depth: u8, index: u16) -> Option<Self> {
         let fits = depth == Self::DEPTH_MAX || (depth < Self::DEPTH_MAX && index >> (4 * depth) == 0);
         if fits { Some(Self { depth, index }) } else { None }
     }
 
-    /// The leaf a key is in.
-    #[must_use]
     pub const fn leaf_of(key: FactKey) -> Self {
         let [first, second, ..] = key.bytes();
         Self { depth: Self::DEPTH_MAX, index: u16::from_be_bytes([first, second]) }
     }
 
     /// How many nibbles the keys share.
-    #[must_use]
     pub const fn depth(self) -> u8 {
         self.depth
     }
 
     /// Those nibbles, as a number: which of the ranges of its depth it is, in the order of keys.
-    #[must_use]
     pub const fn index(self) -> u16 {
         self.index
     }
 
     /// The sixteen ranges it consists of, in the order of keys; `None` for a leaf.
-    #[must_use]
     pub fn children(self) -> Option<[Self; Self::CHILDREN]> {
         let child = |nibble| Self { depth: self.depth + 1, index: (self.index << 4) | nibble };
         let nibbles: [u16; Self::CHILDREN] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
@@ -60,25 +54,21 @@ impl Range {
     }
 
     /// Whether a key is in it.
-    #[must_use]
     pub fn contains(self, key: FactKey) -> bool {
         self.leaves().contains(&usize::from(Self::leaf_of(key).index))
     }
 
     /// Its smallest key.
-    #[must_use]
     pub fn first_key(self) -> FactKey {
         self.edge(self.leaves().start, 0)
     }
 
     /// Its greatest key.
-    #[must_use]
     pub fn last_key(self) -> FactKey {
         self.edge(self.leaves().end - 1, u8::MAX)
     }
 
     /// The numbers of its leaves.
-    #[must_use]
     pub fn leaves(self) -> std::ops::Range<usize> {
         let below = 4 * (Self::DEPTH_MAX - self.depth);
         let first = usize::from(self.index) << below;

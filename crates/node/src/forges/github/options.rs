@@ -40,7 +40,6 @@ impl Default for GithubOptions {
 }
 
 impl GithubOptions {
-    /// What is listed for a tenant.
     pub(crate) fn repositories_of(&self, tenant: &TenantId) -> Vec<ListedRepositories> {
         let of_tenant = self.repositories.iter().filter(|(of, _)| of == tenant);
         of_tenant.map(|(_, listed)| listed.clone()).collect()

@@ -27,7 +27,6 @@ pub struct Series {
 impl Series {
     /// A series in which an artifact stops at its first refused transition. The client can correct that one, and resend it and the rest
     /// in order.
-    #[must_use]
     pub fn in_order() -> Self {
         Self { refused: Some(Arc::default()), ..Self::default() }
     }

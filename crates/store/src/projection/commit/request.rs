@@ -26,16 +26,13 @@ pub type Outcome = Result<Accepted, WriteError>;
 /// A transition to accept, and its precondition.
 #[derive(Debug, Clone)]
 pub struct Post {
-    /// The transition.
     pub submission: Submission,
-    /// The precondition.
     pub expectation: Expectation,
 }
 
 /// A part of a peer's feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delivery {
-    /// The peer.
     pub peer: NodeId,
     /// The incarnation of its data directory.
     pub incarnation: u64,

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 pub enum Decided {
     /// This event answers it.
     Done {
-        /// The event.
         by: Sequence,
         /// The index of the log from which on all of it is seen.
         index: u64,

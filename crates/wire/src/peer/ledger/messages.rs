@@ -18,36 +18,30 @@ pub enum Question {
     Accept(LedgerId),
     /// Let me follow the log. For the leader.
     Join {
-        /// The ledger.
         ledger: LedgerId,
         /// The seat of the asker.
         seat: SeatId,
     },
     /// A candidate asks for a vote.
     Vote {
-        /// The recipient.
         to: StoredSeat,
-        /// The candidate.
         ballot: Ballot,
         /// The end of the candidate's log.
         last: Option<LogPlace>,
     },
     /// The leader brings entries of the log, or shows that it leads.
     Append {
-        /// The recipient.
         to: StoredSeat,
         /// The leader and its term.
         ballot: Ballot,
         /// The place before the entries.
         previous: Option<LogPlace>,
-        /// The entries.
         entries: Vec<LogEntry>,
         /// Up to where the log is decided.
         committed: Option<LogPlace>,
     },
     /// The log begins later than the seat has it: the events up to there have to be fetched.
     CatchUp {
-        /// The recipient.
         to: StoredSeat,
         /// The leader and its term.
         ballot: Ballot,
@@ -56,7 +50,6 @@ pub enum Question {
     },
     /// Which events follow?
     Events {
-        /// The ledger.
         ledger: LedgerId,
         /// Whose events.
         tenant: TenantId,
@@ -65,7 +58,6 @@ pub enum Question {
     },
     /// Which long texts follow, by their digests?
     Texts {
-        /// The ledger.
         ledger: LedgerId,
         /// Whose texts.
         tenant: TenantId,
@@ -74,20 +66,13 @@ pub enum Question {
     },
     /// Asks for a long text.
     Text {
-        /// The ledger.
         ledger: LedgerId,
         /// Whose text.
         tenant: TenantId,
-        /// Which one.
         text: Digest,
     },
     /// Commands that clients gave to another node. For the leader.
-    Commands {
-        /// The ledger.
-        ledger: LedgerId,
-        /// The commands.
-        commands: Vec<Command>,
-    },
+    Commands { ledger: LedgerId, commands: Vec<Command> },
     /// Up to where must a read have applied the log, to see all that was answered before now? For the leader.
     ReadFrom(LedgerId),
     /// How far have the events of each tenant come?
@@ -103,7 +88,6 @@ pub enum LeaseCall {
     Renew {
         /// Where `output` begins in the whole output of the build.
         offset: u64,
-        /// New output.
         output: Vec<u8>,
     },
     /// Reads the output so far.
@@ -113,9 +97,7 @@ pub enum LeaseCall {
 /// A summary of a ledger at an entry of its log: Raft's snapshot metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reached {
-    /// The place.
     pub place: LogPlace,
-    /// The membership.
     pub seats: Seats,
     /// Which entry said so.
     pub seats_by: Option<LogPlace>,
@@ -123,7 +105,6 @@ pub struct Reached {
     pub tenants: Vec<(TenantId, Sequence)>,
 }
 
-/// An answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// To [`Question::Standing`].
@@ -170,12 +151,7 @@ pub enum Answer {
     Texts(Vec<Digest>),
     /// To [`Question::Events`]: the next ones, with the long texts that they name. None where there are no more. To [`Question::Text`]: that
     /// text, as far as it is there.
-    Events {
-        /// The parts of the texts.
-        texts: Vec<TextPart>,
-        /// The events.
-        events: Vec<RecordedEvent>,
-    },
+    Events { texts: Vec<TextPart>, events: Vec<RecordedEvent> },
     /// To [`Question::Commands`]: the outcome of each.
     Decided(Vec<Decided>),
     /// To [`Question::Tenants`]: the number of the latest event of each.
@@ -189,7 +165,6 @@ pub enum Answer {
 /// The version of the protocol from which on nodes know a command, and the events that it may lead to.
 ///
 /// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
-#[must_use]
 pub const fn known_since(command: &CommandBody) -> u16 {
     match command {
         CommandBody::Directives(directives::Command::RecordPullRequest(_))

@@ -23,7 +23,6 @@ pub struct Follow {
     pub incarnation: u64,
     /// Begin after this sequence.
     pub after: u64,
-    /// The filter.
     pub wanted: Wanted,
 }
 
@@ -46,7 +45,6 @@ pub struct Page {
 /// A node's watermark in another's feed, relayed to nodes that do not follow that feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Relayed {
-    /// The other.
     pub node: NodeId,
     /// The incarnation of its data directory.
     pub incarnation: u64,
@@ -56,7 +54,6 @@ pub struct Relayed {
     pub clock: u64,
 }
 
-/// A heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pulse {
     /// Everything wanted up to this sequence has been sent.
@@ -96,7 +93,6 @@ pub enum Downstream {
     },
     /// Facts.
     Page(Page),
-    /// A heartbeat.
     Pulse(Pulse),
 }
 
@@ -161,7 +157,6 @@ enum DownstreamV1 {
 }
 
 /// Writes a follow, with its length.
-#[must_use]
 pub fn encode_follow(follow: &Follow) -> Vec<u8> {
     let wanted = match &follow.wanted {
         Wanted::Own => WantedV1::Own,
@@ -268,7 +263,6 @@ fn page(after: u64, up_to: u64, clock: u64, awaited: bool, facts: FactsV1) -> Re
 }
 
 /// Writes an acknowledgement, with its length.
-#[must_use]
 pub fn encode_upstream(frame: &Upstream) -> Vec<u8> {
     encode(FIRST, frame)
 }

@@ -14,7 +14,6 @@ pub const HELD_MAX: usize = 4_096;
 ///
 /// # Panics
 /// If they are more than [`HELD_MAX`].
-#[must_use]
 pub fn encode_ask_held(keys: &[FactKey]) -> Vec<u8> {
     assert!(keys.len() <= HELD_MAX, "a question is for at most {HELD_MAX} facts");
     encode(SCHEMA, &keys.iter().map(|key| key.bytes()).collect::<Vec<_>>())
@@ -30,7 +29,6 @@ pub fn decode_ask_held(frame: &[u8]) -> Result<Vec<FactKey>, FrameError> {
 }
 
 /// Writes the answer to it, with its length: for each, whether it is there.
-#[must_use]
 pub fn encode_held(held: &[bool]) -> Vec<u8> {
     encode(SCHEMA, &held)
 }

@@ -18,7 +18,6 @@ pub struct HorizonStatus {
 }
 
 /// Writes how far a node is with purging, with its length.
-#[must_use]
 pub fn encode_standing(standing: HorizonStatus) -> Vec<u8> {
     let HorizonStatus { horizon, taken } = standing;
     encode(SCHEMA, &(horizon.map(HorizonV1::from), taken))
@@ -31,7 +30,6 @@ pub fn decode_standing(frame: &[u8]) -> Result<HorizonStatus, FrameError> {
 }
 
 /// Writes the answer to the question `promise`, with its length: this node purges by itself, and promises nothing.
-#[must_use]
 pub fn encode_no_promise() -> Vec<u8> {
     encode(SCHEMA, &None::<HorizonV1>)
 }

@@ -18,7 +18,6 @@ const SOFTWARE_BYTES_MAX: usize = 64;
 /// A member of the cluster, as it describes itself. A later description has a greater `generation`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// The node.
     pub node: NodeId,
     /// The incarnation of its data directory.
     pub incarnation: u64,
@@ -39,7 +38,6 @@ pub struct Member {
 /// A member the others know of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RosterEntry {
-    /// The member.
     pub member: Member,
     /// Whether it is gone for good: it left, or an operator said so. It is never a member again.
     pub gone: bool,
@@ -48,11 +46,9 @@ pub struct RosterEntry {
 /// The first frame of a connection, from the caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hello {
-    /// The cluster it is of.
     pub cluster: ClusterName,
     /// Drawn at each start: one that comes back to its drawer is its own.
     pub instance: u64,
-    /// The sender.
     pub member: Member,
     /// The members that it knows.
     pub roster: Vec<RosterEntry>,
@@ -66,15 +62,11 @@ pub type Refusal = HelloRefusal;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HelloRefusal {
     /// The other is of another cluster.
-    OtherCluster {
-        /// The one it is of.
-        cluster: String,
-    },
+    OtherCluster { cluster: String },
     /// There is no version both speak.
     NoCommonVersion {
         /// The oldest the other speaks.
         oldest: u16,
-        /// The newest.
         newest: u16,
     },
     /// The caller has called itself.
@@ -92,7 +84,6 @@ pub enum HelloRefusal {
 pub enum Welcome {
     /// They talk, in this version.
     Welcome {
-        /// The version.
         version: u16,
         /// The answering node, and its roster.
         hello: Box<Hello>,
@@ -198,7 +189,6 @@ impl TryFrom<HelloV1> for Hello {
 }
 
 /// Writes a hello, with its length.
-#[must_use]
 pub fn encode_hello(hello: &Hello) -> Vec<u8> {
     encode(FIRST, &HelloV1::from(hello))
 }
@@ -209,7 +199,6 @@ pub fn decode_hello(frame: &[u8]) -> Result<Hello, FrameError> {
 }
 
 /// Writes a welcome, with its length.
-#[must_use]
 pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
     let body = match welcome {
         Welcome::Welcome { version, hello } => WelcomeV1::Welcome(*version, (&**hello).into()),
@@ -227,7 +216,6 @@ pub fn decode_welcome(frame: &[u8]) -> Result<Welcome, FrameError> {
 }
 
 /// Writes a roster, with its length.
-#[must_use]
 pub fn encode_roster(entries: &[RosterEntry]) -> Vec<u8> {
     encode(FIRST, &roster(entries))
 }
@@ -238,7 +226,6 @@ pub fn decode_roster(frame: &[u8]) -> Result<Vec<RosterEntry>, FrameError> {
 }
 
 /// Writes the id of a cluster, as a node keeps it, with its length.
-#[must_use]
 pub fn encode_cluster_id(id: ClusterId) -> Vec<u8> {
     encode(FIRST, &id.number())
 }
@@ -273,7 +260,6 @@ struct KeptV1 {
 }
 
 /// Writes the stored membership, with its length.
-#[must_use]
 pub fn encode_kept(kept: &Kept) -> Vec<u8> {
     let Kept { cluster, generation, joined, has_left, roster: entries } = kept;
     let cluster = cluster.as_str().to_owned();

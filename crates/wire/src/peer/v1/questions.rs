@@ -12,7 +12,6 @@ use super::FIRST;
 pub struct AskRefs {
     /// Whose artifact it is.
     pub tenant: TenantId,
-    /// The artifact.
     pub artifact: ArtifactId,
     /// Target repository and idempotency key of each, at most [`REFS_MAX`].
     pub refs: Vec<(String, String)>,
@@ -29,7 +28,6 @@ struct AskRefsV1 {
 }
 
 /// Writes a question for refs, with its length.
-#[must_use]
 pub fn encode_ask_refs(ask: &AskRefs) -> Vec<u8> {
     let AskRefs { tenant, artifact, refs } = ask;
     encode(FIRST, &AskRefsV1 { tenant: tenant.to_string(), artifact: artifact.to_string(), refs: refs.clone() })
@@ -49,7 +47,6 @@ pub fn decode_ask_refs(frame: &[u8]) -> Result<AskRefs, FrameError> {
 }
 
 /// Asks for an artifact's token.
-#[must_use]
 pub fn encode_ask_token(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     encode(FIRST, &(tenant.as_str(), artifact.as_str()))
 }
@@ -62,7 +59,6 @@ pub fn decode_ask_token(frame: &[u8]) -> Result<(TenantId, ArtifactId), FrameErr
 }
 
 /// Writes a token, if there is one, with its length.
-#[must_use]
 pub fn encode_token(token: Option<&str>) -> Vec<u8> {
     encode(FIRST, &token)
 }
@@ -78,7 +74,6 @@ pub fn decode_token(frame: &[u8]) -> Result<Option<Token>, FrameError> {
 pub type BareFacts = Vec<Vec<u8>>;
 
 /// Writes facts, with their length.
-#[must_use]
 pub fn encode_facts(facts: &BareFacts) -> Vec<u8> {
     encode_blobs(facts)
 }
@@ -92,7 +87,6 @@ pub fn decode_facts(frame: &[u8]) -> Result<BareFacts, FrameError> {
 pub type Datagrams = Vec<Vec<u8>>;
 
 /// Writes datagrams, with their length.
-#[must_use]
 pub fn encode_datagrams(datagrams: &Datagrams) -> Vec<u8> {
     encode_blobs(datagrams)
 }

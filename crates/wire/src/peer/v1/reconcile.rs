@@ -40,7 +40,6 @@ fn parse_ranges(ranges: Vec<RangeV1>) -> Result<Vec<Range>, FrameError> {
 }
 
 /// Writes a question, with its length.
-#[must_use]
 pub fn encode_question(question: &Question) -> Vec<u8> {
     let body = match question {
         Question::Compare(compared) => QuestionV1::Compare(ranges(compared)),
@@ -64,7 +63,6 @@ pub fn decode_question(frame: &[u8]) -> Result<Question, FrameError> {
 }
 
 /// Writes an answer, with its length.
-#[must_use]
 pub fn encode_answer(answer: &Answer) -> Vec<u8> {
     let body = match answer {
         Answer::Children(children) => AnswerV1::Children(
@@ -101,7 +99,6 @@ pub fn decode_answer(frame: &[u8]) -> Result<Answer, FrameError> {
 }
 
 /// Writes the fingerprint of all facts, with its length: asks the other to fetch the facts that it lacks.
-#[must_use]
 pub fn encode_fingerprint(fingerprint: Fingerprint) -> Vec<u8> {
     encode(FIRST, &(fingerprint.sum, fingerprint.count))
 }

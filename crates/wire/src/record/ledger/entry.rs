@@ -40,7 +40,6 @@ enum EntryV1<'a> {
 }
 
 /// Writes an entry.
-#[must_use]
 pub fn encode_entry(entry: &Entry) -> Vec<u8> {
     let entry = match entry {
         Entry::Events(events) => {

@@ -25,7 +25,6 @@ pub struct RecordedEvent {
     pub origin: Origin,
     /// Its type and subject.
     pub kind: EventKind,
-    /// The digest of the payload.
     pub payload_digest: Digest,
     /// The payload, as canonical CBOR.
     pub payload: Vec<u8>,
@@ -40,7 +39,6 @@ impl From<&Event> for RecordedEvent {
 impl RecordedEvent {
     /// Records an event with the region in which its command was accepted. The payload of a finalized package is its manifest, and has no
     /// region.
-    #[must_use]
     pub fn new(event: &Event, region: Option<&Region>) -> Self {
         let (kind, mut payload) = payload::write(&event.body);
         let is_manifest = matches!(event.body, EventBody::Packages(packages::Event::Finalized { .. }));
@@ -53,7 +51,6 @@ impl RecordedEvent {
     }
 
     /// The region in which its command was accepted, if that was recorded.
-    #[must_use]
     pub fn region(&self) -> Option<Region> {
         let Value::Map(mut fields) = Value::from_cbor(&self.payload).ok()? else { return None };
         let Value::Text(region) = fields.remove(REGION)? else { return None };
@@ -61,7 +58,6 @@ impl RecordedEvent {
     }
 
     /// The long text that it names, if it names one. Most events are not read for that.
-    #[must_use]
     pub fn text_apart(&self) -> Option<Digest> {
         let is_named =
             self.payload.windows(payload::TEXT_APART.len()).any(|part| part == payload::TEXT_APART.as_bytes());
@@ -128,7 +124,6 @@ impl TryFrom<EventV1<'_>> for RecordedEvent {
 }
 
 /// Writes an event.
-#[must_use]
 pub fn encode_event(event: &RecordedEvent) -> Vec<u8> {
     encode(SCHEMA, &EventV1::from(event))
 }

@@ -8,7 +8,6 @@ use super::SCHEMA;
 use crate::peer::Blob;
 use crate::record::{RecordError, decode, encode};
 
-/// A place in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogPlace {
     /// In which term it was proposed.
@@ -27,9 +26,7 @@ impl LogPlace {
 /// A seat's last vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ballot {
-    /// In which term.
     pub term: u64,
-    /// The candidate.
     pub candidate: SeatId,
     /// Whether a majority has voted alike.
     pub is_elected: bool,
@@ -44,12 +41,9 @@ pub struct Seats {
     pub nodes: Vec<(SeatId, NodeId)>,
 }
 
-/// An entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its place.
     pub place: LogPlace,
-    /// The payload.
     pub body: LogBody,
 }
 
@@ -67,16 +61,13 @@ pub enum LogBody {
 /// The ledger and the seat of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredSeat {
-    /// The ledger.
     pub ledger: LedgerId,
-    /// The seat.
     pub seat: SeatId,
 }
 
 /// A ledger that another one went on from, as its majority was lost or a backup was put back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FormerLedger {
-    /// Its name.
     pub ledger: LedgerId,
     /// The last entry of its log that was carried over. A node with a longer log has events that the new ledger lacks.
     pub last: Option<LogPlace>,
@@ -87,7 +78,6 @@ pub struct FormerLedger {
 pub struct StoredApplied {
     /// The latest entry.
     pub place: Option<LogPlace>,
-    /// The membership.
     pub seats: Seats,
     /// Which entry said so.
     pub seats_by: Option<LogPlace>,
@@ -204,7 +194,6 @@ macro_rules! records {
     ($($(#[$doc:meta])* $encode:ident, $decode:ident: $type:ty, $stored:ty;)*) => {
         $(
             $(#[$doc])*
-            #[must_use]
             pub fn $encode(value: &$type) -> Vec<u8> {
                 encode(SCHEMA, &<$stored>::from(value))
             }
@@ -267,7 +256,6 @@ impl From<FormerV1> for FormerLedger {
 }
 
 /// Writes which ledgers one went on from, the latest last.
-#[must_use]
 pub fn encode_former(former: &[FormerLedger]) -> Vec<u8> {
     encode(SCHEMA, &former.iter().map(FormerV1::from).collect::<Vec<_>>())
 }
@@ -303,7 +291,6 @@ impl From<AppliedV1> for StoredApplied {
 }
 
 /// The part that one row of the state has in [`StoredApplied::state`].
-#[must_use]
 pub fn row_hash(key: &[u8], value: &[u8]) -> FactHash {
     let mut bytes = Vec::with_capacity(8 + key.len() + value.len());
     bytes.extend((key.len() as u64).to_be_bytes());

@@ -59,7 +59,6 @@ pub struct EventKind {
     pub event_type: String,
     /// The kind of thing it has happened to.
     pub subject_kind: String,
-    /// The thing.
     pub subject_id: String,
 }
 

@@ -203,7 +203,6 @@ fn address(url: &str) -> Result<PullRequestUrl, RecordError> {
 }
 
 /// Writes a row.
-#[must_use]
 pub fn encode_row(row: &Row) -> Vec<u8> {
     let row = match row {
         Row::StreamHead(tally) => RowV1::StreamHead {

@@ -45,7 +45,6 @@ impl From<HorizonV1> for Horizon {
 }
 
 /// Writes how far a store is.
-#[must_use]
 pub fn encode_horizon(horizon: StoredHorizon) -> Vec<u8> {
     let StoredHorizon { reached, is_forgetting, promised } = horizon;
     encode(SCHEMA, &StoredHorizonV1 { reached: reached.into(), is_forgetting, promised: promised.map(Into::into) })

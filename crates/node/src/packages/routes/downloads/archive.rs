@@ -83,7 +83,6 @@ fn header(file: &File, kind: EntryType, mode: u32, size: u64) -> Header {
     header
 }
 
-/// All of a link.
 fn link(file: &File, target: &str) -> io::Result<Vec<u8>> {
     let mut header = header(file, EntryType::Symlink, LINK_MODE, 0);
     let mut builder = Builder::new(Vec::new());
