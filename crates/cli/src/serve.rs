@@ -1,6 +1,6 @@
 //! `plimsoll serve`: one node, until it is told to stop.
 //!
-//! This module has the concerns of the process: reading the platform and the file of settings, the log, the runtime, signals. The flags
+//! This module has the concerns of the process: reading the environment and the file of settings, the log, the runtime, signals. The flags
 //! are made from the table of settings, so that each setting has its flag.
 
 mod descriptors;

@@ -1,10 +1,13 @@
 //! The state that all handlers share.
 
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use axum::extract::FromRequestParts;
 use http::HeaderMap;
+use http::request::Parts;
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
@@ -88,6 +91,14 @@ pub(crate) struct RequestState {
     pub(crate) file_quota: Arc<FileQuota>,
     /// Set by the owner of the node, if its program is the command line.
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+}
+
+impl FromRequestParts<Self> for App {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(_: &mut Parts, app: &Self) -> Result<Self, Infallible> {
+        Ok(app.clone())
+    }
 }
 
 impl std::ops::Deref for App {

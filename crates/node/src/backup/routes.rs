@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{FromRequestParts, State};
+use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, header};
@@ -85,7 +85,7 @@ parameters! {
 ///
 /// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
 #[utoipa::path(get, path = "/backup", tag = "backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
-async fn get_backup_point(State(app): State<App>, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
+async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
     if app.is_drill {
         let detail =
             "this node was restored for a drill: its backup would have old data, and be the one that a restore takes";
@@ -149,7 +149,7 @@ parameters! {
     ),
 )]
 async fn get_backup_facts(
-    State(app): State<App>,
+    app: App,
     _: BackupReader,
     Query((FactsAtPoint { position: end }, AfterCursor { after: sequence })): Query<(FactsAtPoint, AfterCursor)>,
 ) -> Result<Response, ApiError> {
@@ -175,7 +175,7 @@ async fn get_backup_facts(
     ),
 )]
 async fn get_backup_events(
-    State(app): State<App>,
+    app: App,
     _: BackupReader,
     Query((point, AfterCursor { after })): Query<(TenantAtPoint, AfterCursor)>,
 ) -> Result<Response, ApiError> {
@@ -217,7 +217,7 @@ parameters! {
     responses((status = 200, description = "A page of the list.", body = BackupFileList), OfBackup),
 )]
 async fn list_backup_files(
-    State(app): State<App>,
+    app: App,
     _: BackupReader,
     Query((point, AfterDigest { after })): Query<(TenantAtPoint, AfterDigest)>,
 ) -> Result<Response, ApiError> {
@@ -254,7 +254,7 @@ parameters! {
     responses((status = 200, description = "4 MiB, or the rest.", body = String, content_type = "application/octet-stream"), OfBackup),
 )]
 async fn get_backup_piece(
-    State(app): State<App>,
+    app: App,
     _: BackupReader,
     Query(Piece { tenant, digest, offset }): Query<Piece>,
 ) -> Result<Response, ApiError> {
@@ -282,7 +282,7 @@ async fn get_backup_piece(
     responses((status = 204, description = "It is noted."), OfBackupReport),
 )]
 async fn post_backup_completed(
-    State(app): State<App>,
+    app: App,
     _: BackupReader,
     _: NoQuery,
     head: Parts,

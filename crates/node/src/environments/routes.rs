@@ -1,7 +1,6 @@
 //! `/environments`: what runs where, and what ran before.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
@@ -144,7 +143,6 @@ async fn list_deployments(
     ),
 )]
 async fn put_environment(
-    State(app): State<App>,
     mut writing: Writing,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
@@ -152,7 +150,7 @@ async fn put_environment(
     body: Body,
 ) -> Result<Response, ApiError> {
     let expected = expected_version(&head.headers)?;
-    let put: v1::PutEnvironment = writing.receive_json(&app, &head, body).await?;
+    let put: v1::PutEnvironment = writing.receive_json(&head, body).await?;
     check_new_name(&writing, &name)?;
     let url = put.url.as_deref().map(url).transpose()?;
     let by = writing.submit(Command::Deploy { name, target: target(&writing, put).await?, url, expected }).await?;

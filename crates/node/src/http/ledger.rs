@@ -139,6 +139,7 @@ pub(crate) fn to_json(body: &impl serde::Serialize) -> Vec<u8> {
 
 /// An authorized request to write.
 pub(crate) struct Writing {
+    app: App,
     pub(crate) ledger: Consensus,
     pub(crate) tenant: TenantId,
     pub(crate) actor: Actor,
@@ -183,29 +184,23 @@ impl Writing {
         let ledger = ledger_of(app)?;
         let id = command_id(headers)?.unwrap_or_else(|| ledger.draw_command_id());
         let permit = Some(app.requests.limits.ledger_writes.acquire_for(&tenant)?);
-        Ok(Self { ledger: ledger.clone(), tenant, actor, id, permit })
+        Ok(Self { app: app.clone(), ledger: ledger.clone(), tenant, actor, id, permit })
     }
 
     /// Reads a body, and takes its memory from the tenant's part. The permit is released meanwhile, so that slow clients do not block other
     /// writes.
     pub(crate) async fn receive<Body, Reading: Future<Output = Result<Body, ApiError>>>(
         &mut self,
-        app: &App,
         read: impl FnOnce(BodyReservation) -> Reading,
     ) -> Result<Body, ApiError> {
         self.permit = None;
-        let body = read(app.requests.body_memory.of_tenant(&self.tenant)).await?;
-        self.permit = Some(app.requests.limits.ledger_writes.acquire_for(&self.tenant)?);
+        let body = read(self.app.requests.body_memory.of_tenant(&self.tenant)).await?;
+        self.permit = Some(self.app.requests.limits.ledger_writes.acquire_for(&self.tenant)?);
         Ok(body)
     }
 
-    pub(crate) async fn receive_json<T: DeserializeOwned>(
-        &mut self,
-        app: &App,
-        head: &Parts,
-        body: Body,
-    ) -> Result<T, ApiError> {
-        from_json(&self.receive(app, |room| read_whole(room, &head.headers, body)).await?)
+    pub(crate) async fn receive_json<T: DeserializeOwned>(&mut self, head: &Parts, body: Body) -> Result<T, ApiError> {
+        from_json(&self.receive(|room| read_whole(room, &head.headers, body)).await?)
     }
 
     /// Submits the request's command. Returns the event that answers it.

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_cluster::cluster::Cluster;
@@ -39,7 +38,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     responses((status = 200, description = "The process is alive", body = Health)),
     security(())
 )]
-async fn healthz(State(app): State<App>) -> Response {
+async fn healthz(app: App) -> Response {
     let health = Health {
         status: "ok".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -67,7 +66,7 @@ async fn healthz(State(app): State<App>) -> Response {
     ),
     security(())
 )]
-async fn readyz(State(app): State<App>) -> Response {
+async fn readyz(app: App) -> Response {
     let reason = unready(&app);
     let status = if reason.is_none_or(serves_reads) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     // An event that one node cannot apply may be too much for all of them. They serve projections all the same.
@@ -158,7 +157,7 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
     ),
     security((), ("bearer" = []))
 )]
-async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {
+async fn metrics(app: App, headers: HeaderMap) -> Result<Response, ApiError> {
     app.access.authorize_metrics(&headers)?;
     let text = crate::metrics::page::render(&app).await;
     Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())

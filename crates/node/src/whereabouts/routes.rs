@@ -1,6 +1,5 @@
 //! `GET /where`.
 
-use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
@@ -49,7 +48,7 @@ parameters! {
     ),
     responses((status = 200, description = "The steps of the change, or several matches.", body = v1::Whereabouts), OfLedgerRead),
 )]
-async fn get_where(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
     let Query(Change { of }) = Query::of(&head.uri)?;
     let text = of.as_deref().map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {

@@ -4,7 +4,6 @@ mod of_ledger;
 
 use std::collections::BTreeSet;
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -40,7 +39,7 @@ parameters! {
     responses((status = 200, description = "The changes.", body = ActivityList), OfListing),
 )]
 pub(super) async fn list_activity(
-    State(app): State<App>,
+    app: App,
     TenantReader(tenant): TenantReader,
     Query(Latest { limit }): Query<Latest>,
 ) -> Result<Response, ApiError> {

@@ -4,7 +4,6 @@ use std::env::consts::{ARCH, OS};
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -49,7 +48,7 @@ parameters! {
         OfClientProgram,
     ),
 )]
-pub(super) async fn get_client(State(app): State<App>, head: Parts) -> Result<Response, ApiError> {
+pub(super) async fn get_client(app: App, head: Parts) -> Result<Response, ApiError> {
     app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
     let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");

@@ -4,7 +4,6 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
@@ -85,7 +84,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_events(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     Query((range, wanted)): Query<(Range, Wanted)>,
     headers: HeaderMap,

@@ -1,6 +1,5 @@
 //! The routes under `/cluster/ledger`, with which an operator forms, recovers and verifies the ledger.
 
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitError};
@@ -24,7 +23,7 @@ use crate::http::response::json;
     tag = "cluster",
     responses((status = 201, description = "The ledger is formed.", body = LedgerFormed), OfForming),
 )]
-pub(super) async fn post_ledger(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn post_ledger(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let ledger = ledger_of(&app)?;
     if app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready() || !cluster.knows_members()) {
         let detail = "the node has not reached all members yet, and all have to agree";
@@ -59,7 +58,7 @@ impl From<FormError> for ApiError {
     tag = "cluster",
     responses((status = 201, description = "The new ledger.", body = LedgerFormed), OfRecovery),
 )]
-pub(super) async fn post_recovery(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn post_recovery(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let id = ledger_of(&app)?.recover().await?.to_string();
     Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
 }
@@ -89,7 +88,7 @@ impl From<RecoverError> for ApiError {
     tag = "cluster",
     responses((status = 200, description = "The result.", body = LedgerVerification), OfLedgerRead),
 )]
-pub(super) async fn get_verification(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn get_verification(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let verified = ledger_of(&app)?.verify().await?;
     Ok(json(&LedgerVerification {
         is_sound: verified.kept == verified.folded,

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
@@ -31,7 +30,7 @@ use crate::http::response::json;
     tag = "cluster",
     responses((status = 200, description = "The node and its cluster.", body = ClusterStatus), OfCluster),
 )]
-pub(super) async fn get_cluster(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn get_cluster(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let facts = app.projections.fingerprint()?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
@@ -116,7 +115,7 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
     tag = "cluster",
     responses((status = 204, description = "The node has left, and can be stopped."), OfLeaving),
 )]
-pub(super) async fn post_leave(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn post_leave(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
     hand_files_over(&app).await?;
     cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
@@ -158,7 +157,7 @@ parameters! {
     responses((status = 204, description = "The member is removed."), OfForgetting),
 )]
 pub(super) async fn delete_member(
-    State(app): State<App>,
+    app: App,
     _: Operator,
     MemberPath { node_id }: MemberPath,
     _: NoQuery,
@@ -194,7 +193,7 @@ fn failed(error: LeaveError) -> ApiError {
     tag = "cluster",
     responses((status = 204, description = "The node is disconnected."), OfCluster),
 )]
-pub(super) async fn put_cut(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn put_cut(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     set_cut(&app, true)
 }
 
@@ -205,7 +204,7 @@ pub(super) async fn put_cut(State(app): State<App>, _: Operator, _: NoQuery) -> 
     tag = "cluster",
     responses((status = 204, description = "The node can connect again."), OfCluster),
 )]
-pub(super) async fn delete_cut(State(app): State<App>, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn delete_cut(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     set_cut(&app, false)
 }
 

@@ -1,6 +1,5 @@
 //! `GET /nodes`: the part of the cluster's state that every reader may see.
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
@@ -24,7 +23,7 @@ use crate::http::response::cacheable_json;
     responses((status = 200, description = "This node, and the other members.", body = NodeList), OfListing),
 )]
 pub(super) async fn list_nodes(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(caller): ProjectionReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::id::TenantId;
@@ -65,7 +64,7 @@ parameters! {
     ),
 )]
 pub(super) async fn compare(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     DirectivePath { id }: DirectivePath,
     TextsPath { texts }: TextsPath,

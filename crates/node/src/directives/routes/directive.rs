@@ -1,7 +1,6 @@
 //! `/directives` and `/directives/{id}`.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -15,7 +14,6 @@ use plimsoll_wire::http::v1::{
 };
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{
     MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters, read_up_to,
@@ -135,7 +133,6 @@ fn whole(ledger: &Ledger, tenant: &TenantId, directive: &directives::Directive) 
     ),
 )]
 pub(super) async fn put_directive(
-    State(app): State<App>,
     mut writing: Writing,
     DirectivePath { id }: DirectivePath,
     _: NoQuery,
@@ -144,7 +141,7 @@ pub(super) async fn put_directive(
 ) -> Result<Response, ApiError> {
     let expected = expected_version(&headers)?;
     check_media_type(&headers, MediaType::Json)?;
-    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
+    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
     let content: Content = WriteDraft::from(from_json::<PutDirective>(&body)?).into_content()?;
     // A write without a condition never replaces a directive.
     let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
@@ -173,7 +170,6 @@ pub(super) async fn put_directive(
     ),
 )]
 pub(super) async fn patch_directive(
-    State(app): State<App>,
     mut writing: Writing,
     DirectivePath { id }: DirectivePath,
     _: NoQuery,
@@ -182,7 +178,7 @@ pub(super) async fn patch_directive(
 ) -> Result<Response, ApiError> {
     let expected = expected_version(&headers)?;
     check_media_type(&headers, MediaType::MergePatch)?;
-    let body = writing.receive(&app, |room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
+    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
     let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch()?;
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }

@@ -1,7 +1,6 @@
 //! `PUT /pull-requests/state`.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
@@ -10,7 +9,6 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_wire::http::v1::PutPullRequestState;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
@@ -30,14 +28,8 @@ use crate::http::response::json;
     request_body = PutPullRequestState,
     responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),
 )]
-pub(super) async fn put_state(
-    State(app): State<App>,
-    mut writing: Writing,
-    _: NoQuery,
-    head: Parts,
-    body: Body,
-) -> Result<Response, ApiError> {
-    let report: PutPullRequestState = writing.receive_json(&app, &head, body).await?;
+pub(super) async fn put_state(mut writing: Writing, _: NoQuery, head: Parts, body: Body) -> Result<Response, ApiError> {
+    let report: PutPullRequestState = writing.receive_json(&head, body).await?;
 
     let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
     let state: PullRequestState = report.pr_state.parse().map_err(|rule| invalid("pr_state", rule))?;

@@ -1,7 +1,6 @@
 //! `POST /webhooks/github/{tenant}`: receives GitHub's webhooks about pull requests and pushes.
 
 use axum::body::Body;
-use axum::extract::State;
 use futures_util::future::join_all;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -60,7 +59,7 @@ parameters! {
     security(())
 )]
 async fn post_delivery(
-    State(app): State<App>,
+    app: App,
     TenantPath { tenant }: TenantPath,
     headers: HeaderMap,
     body: Body,

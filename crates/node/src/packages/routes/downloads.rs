@@ -6,7 +6,6 @@ mod ranges;
 use std::io;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -60,7 +59,7 @@ const PIECE_BYTES: usize = 64 << 10;
     ),
 )]
 pub(super) async fn download_file(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     FilePath { id }: FilePath,
     _: NoQuery,
@@ -98,7 +97,7 @@ parameters! {
     ),
 )]
 pub(super) async fn download_blob(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     BlobPath { content_address: address }: BlobPath,
     _: NoQuery,
@@ -265,7 +264,7 @@ fn manifest(
     responses((status = 200, description = "The archive.", body = String, content_type = "application/x-tar"), OfManifest),
 )]
 pub(super) async fn get_archive(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     path: IdOrDigest,
     _: NoQuery,

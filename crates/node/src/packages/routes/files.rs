@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
@@ -143,7 +142,7 @@ pub(crate) struct FileForm {
     responses((status = 201, description = "The file was added.", body = v1::PackageFile), OfPackageWrite),
 )]
 pub(super) async fn post_file(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
@@ -158,7 +157,7 @@ pub(super) async fn post_file(
             (file, kept_since, Some(reserved))
         }
         None => {
-            let post: v1::NewPackageFile = writing.receive_json(&app, &head, body).await?;
+            let post: v1::NewPackageFile = writing.receive_json(&head, body).await?;
             let until = Instant::now() + CHECKING_TIME_MAX;
             let file = match known_bytes(&app, &writing, post.clone(), until).await {
                 // Another node may have heard of them.
@@ -326,7 +325,7 @@ async fn receive_file(
     ),
 )]
 pub(super) async fn post_files(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
@@ -335,7 +334,7 @@ pub(super) async fn post_files(
 ) -> Result<Response, ApiError> {
     check_media_type(&headers, MediaType::Ndjson)?;
     let _permit = app.requests.limits.batches.acquire_for(&writing.tenant)?;
-    let lines = writing.receive(&app, |room| read_up_to(BATCH_BYTES_MAX, room, &headers, body)).await?;
+    let lines = writing.receive(|room| read_up_to(BATCH_BYTES_MAX, room, &headers, body)).await?;
     // What another node has answered counts, too.
     writing.ledger.catch_up_with_latest().await?;
     known_package(&writing, id).await?;

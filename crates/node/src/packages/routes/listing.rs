@@ -1,6 +1,5 @@
 //! `GET /packages`, and the producers that it can be filtered by.
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
@@ -147,7 +146,7 @@ fn status_facet(status: &str) -> Result<Facet, &'static str> {
     tag = "packages",
     responses((status = 200, description = "The producers.", body = v1::NameList), OfLedgerRead),
 )]
-pub(super) async fn list_producers(State(app): State<App>, reading: Reading, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn list_producers(app: App, reading: Reading, _: NoQuery) -> Result<Response, ApiError> {
     let producers = app.indexes.packages.producers(&reading.ledger, &reading.tenant).await?;
     Ok(reading.answer(&v1::NameList { items: producers.into_iter().map(String::from).collect() }))
 }

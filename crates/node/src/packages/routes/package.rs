@@ -1,7 +1,6 @@
 //! `/packages` and `/packages/{id}`.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -122,13 +121,13 @@ fn hidden(ledger: &Ledger, tenant: &TenantId, id: PackageId) -> Result<ApiError,
     responses((status = 201, description = "The package was created.", body = v1::Package), OfPackageWrite),
 )]
 pub(super) async fn post_package(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let post: v1::PostPackage = writing.receive_json(&app, &head, body).await?;
+    let post: v1::PostPackage = writing.receive_json(&head, body).await?;
     let content = CreateDraft::from(post).into_content()?;
     let expires_at = expires_at(&app, &content.retention_class, writing.ledger.kept_from())?;
     let create = || Command::Create { id: writing.ledger.draw_package_id(), content: content.clone(), expires_at };
@@ -223,14 +222,13 @@ pub(super) async fn delete_package(
     responses((status = 200, description = "The package is finalized.", body = v1::Package), OfPackageWrite),
 )]
 pub(super) async fn finalize_package(
-    State(app): State<App>,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let told: v1::FinalizePackage = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
+    let told: v1::FinalizePackage = writing.receive(|room| read_optional(room, &headers, body)).await?;
     let provenance = Texts::parse(told.provenance.unwrap_or_default());
     let provenance = provenance.map_err(|rule| invalid("provenance", rule))?;
     for _ in 0..TRIES_MAX {

@@ -1,7 +1,6 @@
 //! `/packages/{id}/retention/…`: how long a package is kept.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
@@ -11,7 +10,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
 use super::package::{PackagePath, known_package, shown};
-use crate::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
@@ -31,14 +29,13 @@ use crate::http::response::json;
     responses((status = 200, description = "The package is kept until then.", body = v1::Package), OfRetentionWrite),
 )]
 pub(super) async fn post_extension(
-    State(app): State<App>,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let told: v1::ExtendRetention = writing.receive_json(&app, &head, body).await?;
+    let told: v1::ExtendRetention = writing.receive_json(&head, body).await?;
     let expires_at = UnixNanos::from_rfc3339(&told.new_expires_at)
         .ok_or_else(|| invalid("new_expires_at", "must be a time, as 2027-01-31T00:00:00Z"))?;
     let reason = reason(told.reason)?;
@@ -72,14 +69,13 @@ fn has_expired(writing: &Writing, id: PackageId) -> Result<bool, ApiError> {
     responses((status = 200, description = "The package is on hold.", body = v1::Package), OfRetentionWrite),
 )]
 pub(super) async fn put_hold(
-    State(app): State<App>,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let told: v1::HoldPackage = writing.receive_json(&app, &head, body).await?;
+    let told: v1::HoldPackage = writing.receive_json(&head, body).await?;
     change(&writing, id, Retention::Held(reason(told.reason)?)).await
 }
 

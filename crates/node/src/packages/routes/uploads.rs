@@ -5,7 +5,6 @@ pub(super) mod completing;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
 use http::request::Parts;
@@ -110,13 +109,12 @@ fn unreachable() -> ApiError {
     responses((status = 201, description = "The upload accepts data.", body = v1::Upload), OfUpload),
 )]
 pub(super) async fn post_upload(
-    State(app): State<App>,
     mut writing: Writing,
     _: NoQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let post: v1::PostUpload = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
+    let post: v1::PostUpload = writing.receive(|room| read_optional(room, &headers, body)).await?;
     if post.length.is_some_and(|length| length > BYTES_MAX) {
         return Err(invalid("length", format!("must be at most {BYTES_MAX}")));
     }
@@ -157,7 +155,7 @@ pub(super) async fn post_upload(
     ),
 )]
 pub(super) async fn get_upload(
-    State(app): State<App>,
+    app: App,
     TenantReader(tenant): TenantReader,
     UploadPath { id }: UploadPath,
     _: NoQuery,
@@ -234,7 +232,7 @@ impl ContentRange {
     ),
 )]
 pub(super) async fn patch_upload(
-    State(app): State<App>,
+    app: App,
     writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
@@ -343,7 +341,7 @@ impl Incoming<'_> {
     responses((status = 204, description = "The upload has ended."), OfUpload),
 )]
 pub(super) async fn delete_upload(
-    State(app): State<App>,
+    app: App,
     writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,

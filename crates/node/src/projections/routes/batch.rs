@@ -17,7 +17,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
@@ -71,7 +71,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
         OfBatch,
     ),
 )]
-pub(super) async fn post_batch(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn post_batch(app: App, request: Request) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
     let tenant = app.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;

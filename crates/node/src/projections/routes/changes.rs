@@ -9,7 +9,6 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
@@ -73,7 +72,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_changes(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(caller): ProjectionReader,
     Query(resumption): Query<Resumption>,
     headers: HeaderMap,

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Body, DecidedRef, Decider, Fact, Resolution};
@@ -36,7 +35,7 @@ const REUSES_READ_MAX: usize = 1_000;
     responses((status = 200, description = "The conflicts.", body = Conflicts), OfArtifact),
 )]
 pub(super) async fn get_conflicts(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,
@@ -71,7 +70,7 @@ parameters! {
     responses((status = 200, description = "The artifacts.", body = ConflictList), OfListing),
 )]
 pub(super) async fn list_conflicts(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     Query(Recent { since, limit }): Query<Recent>,
 ) -> Result<Response, ApiError> {

@@ -6,7 +6,6 @@
 use std::pin::pin;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
@@ -68,7 +67,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_cursor(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     Query(Contains { contains }): Query<Contains>,

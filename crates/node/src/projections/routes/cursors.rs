@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
@@ -30,7 +29,7 @@ const ARTIFACTS_MAX: usize = 1_000;
     responses((status = 200, description = "The versions.", body = CursorsAnswer), OfCursors),
 )]
 pub(super) async fn post_cursors(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(caller): ProjectionReader,
     _: NoQuery,
     headers: HeaderMap,

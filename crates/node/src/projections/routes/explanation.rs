@@ -1,6 +1,5 @@
 //! `GET /projections/{artifact_id}/explanation`: why an artifact is what it is.
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
@@ -26,7 +25,7 @@ use crate::http::response::cacheable_json;
     responses((status = 200, description = "The explanation.", body = Explained), OfArtifact),
 )]
 pub(super) async fn get_explanation(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,

@@ -1,6 +1,5 @@
 //! `GET /projections/{artifact_id}/transitions`.
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::projection::Past;
@@ -34,7 +33,7 @@ const PAGE_REFS: usize = 2_048;
     responses((status = 200, description = "A page of the history.", body = HistoryPage), OfArtifact),
 )]
 pub(super) async fn get_history(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     Query(paging): Query<Paging>,

@@ -1,6 +1,5 @@
 //! `GET /projections`, and the statuses that it can be filtered by.
 
-use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_store::projection::Summary;
@@ -39,7 +38,7 @@ parameters! {
     responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfListing),
 )]
 pub(super) async fn list_projections(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     Query((Filters { status, search }, paging)): Query<(Filters, Paging)>,
 ) -> Result<Response, ApiError> {
@@ -64,7 +63,7 @@ pub(super) async fn list_projections(
     responses((status = 200, description = "The statuses.", body = NameList), OfListing),
 )]
 pub(super) async fn list_statuses(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {

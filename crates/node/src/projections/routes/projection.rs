@@ -1,6 +1,5 @@
 //! `GET /projections/{artifact_id}`.
 
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
 use plimsoll_domain::projection::ProducedRef;
@@ -39,7 +38,7 @@ use crate::http::response::cacheable_json;
     ),
 )]
 pub(super) async fn get_projection(
-    State(app): State<App>,
+    app: App,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,

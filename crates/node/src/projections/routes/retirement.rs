@@ -1,6 +1,5 @@
 //! `DELETE /projections/{artifact_id}`.
 
-use axum::extract::State;
 use http::StatusCode;
 use http::request::Parts;
 use plimsoll_domain::id::{ArtifactId, TenantId};
@@ -28,7 +27,7 @@ use crate::http::problems::OfRetirement;
     ),
     responses((status = 204, description = "The artifact is retired, and the tombstone is on the disk of this node."), OfRetirement),
 )]
-pub(super) async fn delete_projection(State(app): State<App>, head: Parts) -> Result<StatusCode, ApiError> {
+pub(super) async fn delete_projection(app: App, head: Parts) -> Result<StatusCode, ApiError> {
     let read = read(&app, &head).inspect_err(|error| app.metrics.refused(&error.problem))?;
     let (tenant, artifact, expectation) = read;
     let outcome = app.projections.retire(&tenant, artifact, expectation).await;

@@ -1,6 +1,6 @@
 //! `POST /projections/transitions`.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -40,7 +40,7 @@ use crate::http::response::json;
         OfTransition,
     ),
 )]
-pub(super) async fn post_transition(State(app): State<App>, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn post_transition(app: App, request: Request) -> Result<Response, ApiError> {
     let read = read(&app, request).await.inspect_err(|error| app.metrics.refused(&error.problem))?;
     let Intent { tenant, acknowledgements, post } = read;
     let artifact = post.submission.transition.artifact.clone();

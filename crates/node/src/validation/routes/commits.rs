@@ -1,6 +1,5 @@
 //! The commits of a queue: their verdicts, the nearest green one, and why one is not green.
 
-use axum::extract::State;
 use axum::response::Response;
 use http::Uri;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
@@ -36,7 +35,7 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
     ),
 )]
 pub(super) async fn list_commits(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     Query(paging): Query<Paging>,
@@ -80,7 +79,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_commit(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     CommitPath { commit }: CommitPath,
@@ -114,7 +113,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_green(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     Query(Contains { contains }): Query<Contains>,
@@ -149,7 +148,7 @@ parameters! {
     ),
 )]
 pub(super) async fn get_why(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     Query(Explained { commit }): Query<Explained>,

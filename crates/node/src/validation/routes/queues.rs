@@ -1,7 +1,6 @@
 //! Lists, reads, pauses and ingests queues.
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use http::request::Parts;
@@ -34,7 +33,7 @@ use crate::validation::views;
     ),
 )]
 pub(super) async fn list_queues(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
@@ -64,7 +63,7 @@ pub(super) async fn list_queues(
     ),
 )]
 pub(super) async fn get_queue(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     _: NoQuery,
@@ -89,7 +88,7 @@ pub(super) async fn get_queue(
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfQueueWrite),
 )]
 pub(super) async fn put_queue(
-    State(app): State<App>,
+    app: App,
     AdminWriting(mut writing): AdminWriting,
     path: QueuePath,
     _: NoQuery,
@@ -97,7 +96,7 @@ pub(super) async fn put_queue(
     body: Body,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &writing.tenant)?;
-    let put: v1::PutQueue = writing.receive_json(&app, &head, body).await?;
+    let put: v1::PutQueue = writing.receive_json(&head, body).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
     Ok(json(&queue.read(|state| views::queue(queue, state)).await?))
@@ -119,7 +118,7 @@ pub(super) async fn put_queue(
     responses((status = 200, description = "The request of the head.", body = v1::Ingested), OfIngest),
 )]
 pub(super) async fn post_ingest(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
@@ -127,7 +126,7 @@ pub(super) async fn post_ingest(
     body: Body,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &writing.tenant)?;
-    let v1::PostIngest { force_full } = writing.receive(&app, |room| read_optional(room, &headers, body)).await?;
+    let v1::PostIngest { force_full } = writing.receive(|room| read_optional(room, &headers, body)).await?;
     let request = match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await
     {
         Err(QueueError::Submit(error)) => return Err(writing.api_error(error)),

@@ -1,6 +1,5 @@
 //! The requests of a queue, and the logs of their attempts.
 
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, header};
 use plimsoll_domain::ledger::validation::RequestNumber;
@@ -31,7 +30,7 @@ use crate::validation::{logs, views};
     ),
 )]
 pub(super) async fn list_requests(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     Query(paging): Query<Paging>,
@@ -59,7 +58,7 @@ pub(super) async fn list_requests(
     ),
 )]
 pub(super) async fn get_request(
-    State(app): State<App>,
+    app: App,
     reading: TaggedReading,
     path: QueuePath,
     RequestPath { request: number }: RequestPath,
@@ -81,7 +80,7 @@ pub(super) async fn get_request(
     responses((status = 200, description = "The output.", body = String, content_type = "text/plain"), OfLedgerRead),
 )]
 pub(super) async fn get_log(
-    State(app): State<App>,
+    app: App,
     reading: Reading,
     path: QueuePath,
     attempt: AttemptPath,

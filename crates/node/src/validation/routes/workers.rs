@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, Uri};
@@ -45,14 +44,14 @@ const BODY_BYTES_MAX: usize = 8 << 20;
     ),
 )]
 pub(super) async fn take_attempt(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let take: v1::TakeAttempt = receive(&app, &mut writing, &head, body).await?;
+    let take: v1::TakeAttempt = receive(&mut writing, &head, body).await?;
     // An idle worker counts as a request that waits, not as a write.
     writing.permit = Some(app.requests.limits.waits.acquire_for(&writing.tenant)?);
     let worker = worker(&app, &writing, &path, &take.lease)?;
@@ -89,7 +88,7 @@ pub(super) async fn take_attempt(
     responses((status = 204, description = "The lease is renewed."), OfWorker),
 )]
 pub(super) async fn renew_lease(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     path: QueuePath,
     attempt: AttemptPath,
@@ -97,7 +96,7 @@ pub(super) async fn renew_lease(
     head: Parts,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let renew: v1::RenewLease = receive(&app, &mut writing, &head, body).await?;
+    let renew: v1::RenewLease = receive(&mut writing, &head, body).await?;
     let worker = worker(&app, &writing, &path, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
@@ -118,7 +117,7 @@ pub(super) async fn renew_lease(
     responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),
 )]
 pub(super) async fn finish_attempt(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     path: QueuePath,
     attempt: AttemptPath,
@@ -126,7 +125,7 @@ pub(super) async fn finish_attempt(
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let finish: v1::FinishAttempt = receive(&app, &mut writing, &head, body).await?;
+    let finish: v1::FinishAttempt = receive(&mut writing, &head, body).await?;
     let worker = worker(&app, &writing, &path, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
@@ -139,14 +138,9 @@ pub(super) async fn finish_attempt(
     Ok(json(&views::request(&worker.queue.settings.name, &request)))
 }
 
-async fn receive<Call: DeserializeOwned>(
-    app: &App,
-    writing: &mut Writing,
-    head: &Parts,
-    body: Body,
-) -> Result<Call, ApiError> {
+async fn receive<Call: DeserializeOwned>(writing: &mut Writing, head: &Parts, body: Body) -> Result<Call, ApiError> {
     check_media_type(&head.headers, MediaType::Json)?;
-    let body = writing.receive(app, |room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
+    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
     from_json(&body)
 }
 

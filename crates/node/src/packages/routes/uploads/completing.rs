@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::request::Parts;
@@ -50,14 +49,14 @@ const JOINING_RETRY: Duration = Duration::from_secs(1);
     responses((status = 201, description = "The file.", body = v1::PackageFile), OfCompletion),
 )]
 pub(in crate::packages::routes) async fn complete_upload(
-    State(app): State<App>,
+    app: App,
     mut writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let asked = Asked::parse(writing.receive_json(&app, &head, body).await?)?;
+    let asked = Asked::parse(writing.receive_json(&head, body).await?)?;
     app.requests.upload_leases.end(&writing.tenant, id).await;
     let upload = present(&app, &writing.tenant, id).await?;
     let ledger = writing.ledger.ledger();
