@@ -62,13 +62,11 @@ const SENDING_MAX: usize = 32;
 /// The most large blobs that [`BlobStore::has_intact`] verifies at once.
 const CHECKS_MAX: usize = 4;
 
-/// A blob cannot be stored or read.
 #[derive(Debug, Error)]
 pub enum BlobError {
     /// The disk of this node fails, or is full.
     #[error("the disk failed: {0}")]
     Disk(#[from] io::Error),
-    /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] BucketError),
     /// The blob was deleted before it was replicated.

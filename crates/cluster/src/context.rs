@@ -82,7 +82,6 @@ impl Context {
         self.roster.here().node
     }
 
-    /// This node's half of the handshake.
     pub(crate) fn hello(&self) -> Hello {
         Hello {
             cluster: self.options.cluster.clone(),
@@ -176,7 +175,6 @@ impl Context {
     }
 }
 
-/// Waits until a flag is true.
 pub(crate) async fn is_set(flag: &mut watch::Receiver<bool>) {
     // The context owns the sender, so the channel cannot close.
     drop(flag.wait_for(|is_set| *is_set).await);

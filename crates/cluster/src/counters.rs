@@ -9,19 +9,15 @@ pub struct Counters {
     pub bytes_sent: Count,
     /// Bytes of frames of feeds taken from peers.
     pub bytes_received: Count,
-    /// Facts sent to peers.
     pub facts_sent: Count,
-    /// Facts that came from peers.
     pub facts_received: Count,
-    /// Of those, the ones that came from another region.
+    /// The part of `facts_received` that came from another region.
     pub facts_from_afar: Count,
     /// Facts of peers that could not be applied when they arrived.
     pub facts_refused: Count,
-    /// Connections made to peers.
     pub links_made: Count,
     /// Connections to peers that failed or could not be made.
     pub links_failed: Count,
-    /// Callers of the peer port that were refused.
     pub callers_refused: Count,
     /// Requests of anti-entropy.
     pub repair_questions: Count,
@@ -29,7 +25,7 @@ pub struct Counters {
     pub repair_facts: Count,
     /// Times all members were asked for a ref that is not known here.
     pub refs_asked: Count,
-    /// Times one of them knew it.
+    /// Read repairs in which a peer knew the ref.
     pub refs_repaired: Count,
 }
 

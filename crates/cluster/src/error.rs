@@ -20,7 +20,6 @@ pub enum ClusterError {
     /// The node has no address to advertise.
     #[error("the peer port listens on all addresses: give --advertise HOST:PORT, the address at which peers reach it")]
     Nowhere,
-    /// The listener does not know its address.
     #[error("cannot determine the address of the peer port: {0}")]
     Address(#[source] io::Error),
     /// The data directory belongs to another cluster.
@@ -31,13 +30,10 @@ pub enum ClusterError {
         /// The name in the settings.
         told: ClusterName,
     },
-    /// The stored roster or cluster id cannot be decoded.
     #[error("cannot read the data about the cluster in the data directory: {0}")]
     Kept(#[from] FrameError),
-    /// The store cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// The store cannot be written.
     #[error(transparent)]
     Write(#[from] WriteError),
 }

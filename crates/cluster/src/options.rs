@@ -10,7 +10,6 @@ use plimsoll_wire::peer::v1::{RosterEntry, Versions};
 pub struct ClusterOptions {
     /// The name of the cluster. Nodes with another name are refused.
     pub cluster: ClusterName,
-    /// Where this node is.
     pub region: Region,
     /// Where peers reach it: `<host>:<port>`; `None` for the address it listens on.
     pub advertise: Option<String>,

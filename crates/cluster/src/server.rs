@@ -51,7 +51,6 @@ const REQUESTS_MAX: u32 = 64;
 /// The back-off after `accept` fails, as when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Accepts callers, for ever.
 pub(crate) async fn serve(context: Arc<Context>, mut listener: Box<dyn Listener>) {
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut tasks = tokio::task::JoinSet::new();
@@ -146,7 +145,6 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>)
     }
 }
 
-/// Why a request fails.
 enum Refused {
     /// The request is malformed.
     Frame(FrameError),
@@ -238,7 +236,6 @@ async fn facts(context: Arc<Context>, question: &str, peer: NodeId, body: Incomi
     }
 }
 
-/// Reads a body of one frame.
 async fn frame_of(body: Incoming) -> Result<Vec<u8>, Refused> {
     let collected = Limited::new(body, FRAME_BYTES_MAX + 4).collect().await;
     let bytes = collected.map_err(|_| Refused::Status(StatusCode::BAD_REQUEST))?.to_bytes();

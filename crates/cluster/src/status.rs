@@ -20,7 +20,6 @@ pub use crate::counters::{Count, Counters};
 /// A region is missing after this many heartbeat intervals. News that comes through a relay can be three intervals old.
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
-/// What a node is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeState {
     /// It has not met a peer yet.
@@ -33,20 +32,17 @@ pub enum NodeState {
     ClockFenced,
     /// It takes no writes for another reason.
     ReadOnly,
-    /// It leaves the cluster.
     Leaving,
 }
 
 /// A member as this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Its roster entry.
     pub member: Member,
     /// What the failure detector thinks of it.
     pub liveness: Liveness,
     /// Whether it has left or was forgotten.
     pub is_gone: bool,
-    /// Whether this node is connected to it.
     pub is_connected: bool,
     /// How many entries of its feed are not here yet; `None` where it has not said how many there are.
     pub lag_facts: Option<u64>,
@@ -58,7 +54,6 @@ pub struct MemberStatus {
     pub last_seen: Option<UnixNanos>,
     /// The fingerprint of all its facts, as it said last.
     pub facts: Option<Fingerprint>,
-    /// Its latest error, if any.
     pub trouble: Option<String>,
 }
 
@@ -78,7 +73,6 @@ impl Cluster {
         self.context.roster.here()
     }
 
-    /// What this node is doing.
     pub fn state(&self) -> NodeState {
         let context = &self.context;
         if context.lifecycle.is_leaving() {
@@ -106,7 +100,6 @@ impl Cluster {
         members
     }
 
-    /// How stale a read at this node may be.
     pub fn freshness(&self) -> Freshness {
         let silence = self.context.options.pulse * HEARTBEATS_MISSED_MAX;
         if self.context.lifecycle.awaits_contact() {

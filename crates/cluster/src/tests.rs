@@ -26,7 +26,7 @@ use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::start::ClusterTasks;
 
-/// Pipes by address.
+/// In-memory connections, by address.
 #[derive(Clone, Default)]
 pub(crate) struct Net {
     listeners: Arc<Mutex<BTreeMap<String, mpsc::Sender<DuplexStream>>>>,
@@ -84,12 +84,11 @@ pub(crate) struct Member {
     writer: JoinHandle<()>,
 }
 
-/// The parameters for starting a node.
 pub(crate) struct Spec {
     pub(crate) number: u8,
     /// The node id its data directory has, if that is new.
     pub(crate) identity: u64,
-    /// What is drawn at its start.
+    /// The random seed of the node.
     pub(crate) seed: u64,
     pub(crate) region: &'static str,
     pub(crate) seeds: Vec<String>,
@@ -223,7 +222,7 @@ impl Member {
         self.projections.submit(&tenant(), post).await
     }
 
-    /// Sets its clock so far ahead.
+    /// Sets its clock ahead by `millis`.
     pub(crate) fn ahead(&self, millis: i64) {
         self.ahead_ms.store(millis, Ordering::SeqCst);
     }

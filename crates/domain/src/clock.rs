@@ -42,7 +42,6 @@ impl Clock {
         Self { node, high_water, drift_max }
     }
 
-    /// The node it issues timestamps for.
     pub const fn node(&self) -> NodeId {
         self.node
     }

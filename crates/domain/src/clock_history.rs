@@ -22,7 +22,6 @@ pub struct ClockHistory {
 }
 
 impl ClockHistory {
-    /// Adds a reading of both clocks.
     pub fn record(&mut self, monotonic: Duration, wall: UnixNanos) {
         self.since.get_or_insert(monotonic);
         while self.readings.back().is_some_and(|(_, before)| *before >= wall) {

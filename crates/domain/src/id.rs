@@ -6,15 +6,12 @@ use thiserror::Error;
 
 use crate::newtype::{hex_id, text_newtype};
 
-/// A rule that a text breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TextRule {
     /// Too short or too long, counted in bytes of UTF-8.
     #[error("must be 1 to {max} bytes of UTF-8, and is {actual}")]
     Length {
-        /// The most bytes allowed.
         max: usize,
-        /// The bytes there are.
         actual: usize,
     },
     /// A control character (Unicode category Cc).

@@ -31,7 +31,6 @@ macro_rules! text_newtype {
         pub struct $name(::std::sync::Arc<str>);
 
         impl $name {
-            /// The maximum length in bytes.
             pub const BYTES_MAX: usize = $max;
 
             /// Validates a text. The error is the first rule that it breaks.
@@ -60,7 +59,6 @@ macro_rules! number_newtype {
         pub struct $name(u64);
 
         impl $name {
-            /// Wraps a number.
             pub const fn new(number: u64) -> Self {
                 Self(number)
             }
@@ -107,12 +105,10 @@ macro_rules! hash_newtype {
         pub struct $name([u8; 32]);
 
         impl $name {
-            /// Wraps the bytes of a hash.
             pub const fn new(bytes: [u8; 32]) -> Self {
                 Self(bytes)
             }
 
-            /// The bytes of the hash.
             pub const fn bytes(&self) -> &[u8; 32] {
                 &self.0
             }

@@ -56,7 +56,6 @@ impl Sub for Skew {
 /// set in between.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
-    /// The reading of the steady clock.
     pub steady: SteadyNanos,
     /// How far the wall clock was ahead of it.
     pub wall_ahead: Skew,
@@ -95,11 +94,11 @@ impl Offset {
 pub struct RoundTrip {
     /// When the message left, by one's own clock.
     pub sent: SteadyNanos,
-    /// When it came, by the other's.
+    /// When the message arrived, by the other clock.
     pub received: UnixNanos,
-    /// When the answer left, by the other's.
+    /// When the answer left, by the other clock.
     pub answered: UnixNanos,
-    /// When that came, by one's own.
+    /// When the answer arrived, by one's own clock.
     pub returned: SteadyNanos,
 }
 

@@ -12,12 +12,10 @@ const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 pub struct SplitMix64(AtomicU64);
 
 impl SplitMix64 {
-    /// Starts the sequence of this seed.
     pub const fn new(seed: u64) -> Self {
         Self(AtomicU64::new(seed))
     }
 
-    /// Returns the next number.
     pub fn draw(&self) -> u64 {
         mix(self.0.fetch_add(GOLDEN_GAMMA, Ordering::Relaxed).wrapping_add(GOLDEN_GAMMA))
     }

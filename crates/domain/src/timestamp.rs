@@ -27,7 +27,6 @@ impl UnixNanos {
         Self(nanos)
     }
 
-    /// The number of nanoseconds.
     pub const fn get(self) -> u64 {
         self.0
     }
@@ -154,7 +153,6 @@ impl Timestamp {
         Ok(Self { time, node: NodeId::new(node) })
     }
 
-    /// Appends the text to `out`.
     pub(crate) fn write_text(self, out: &mut Vec<u8>) {
         self.time.write_text(out);
         out.push(b'/');

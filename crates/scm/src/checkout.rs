@@ -21,7 +21,6 @@ use crate::repository::ScmError;
 /// What an update keeps of `.git`. Settings, hooks and the state of an unfinished merge or rebase are removed.
 const KEPT: [&str; 5] = [MARKER, "objects", "shallow", "refs", LFS];
 
-/// The objects of Git LFS.
 const LFS: &str = "lfs";
 
 /// A folder that cannot be emptied gets this extension, and a number.

@@ -70,7 +70,6 @@ const NOISE: [&str; 7] = [
 /// About as much as the ledger keeps of an error.
 const ERROR_LINES_MAX: usize = 8;
 
-/// A builder for a call of git.
 pub(crate) struct GitCommand {
     /// The program with the options that precede the subcommand.
     command: Command,

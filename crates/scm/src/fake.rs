@@ -59,7 +59,6 @@ impl FakeRepository {
         };
     }
 
-    /// The value of a ref.
     pub fn get_ref(&self, reference: &str) -> Option<CommitId> {
         self.state().refs.get(reference).cloned()
     }

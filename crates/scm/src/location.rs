@@ -2,7 +2,6 @@
 
 use crate::repository::ScmError;
 
-/// How git reaches a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Transport {
     Path,

@@ -20,7 +20,7 @@ pub(crate) const RUN_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Enough for the graph of three million commits.
 const STDOUT_BYTES_MAX: usize = 256 << 20;
 
-/// What a pipe holds.
+/// The capacity of a pipe.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// Only the end is kept: errors follow the progress reports.

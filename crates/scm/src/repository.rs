@@ -30,7 +30,6 @@ pub trait Repository: fmt::Debug + Send + Sync {
     async fn move_ref(&self, name: &str, from: Option<&CommitId>, to: &CommitId, branch: &str) -> Result<(), ScmError>;
 }
 
-/// A call to a repository has failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ScmError {

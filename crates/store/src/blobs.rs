@@ -57,7 +57,7 @@ impl std::fmt::Debug for Blobs {
 struct Folder {
     path: PathBuf,
     disk: Arc<dyn BlobDisk>,
-    /// How many have come in since the start.
+    /// The number of incoming blobs since the start.
     incoming: AtomicU64,
     /// Folders that would survive a power cut.
     durable: Mutex<BTreeSet<PathBuf>>,
@@ -75,7 +75,7 @@ type Removed = Mutex<Option<Sequence>>;
 pub struct HeldFile {
     /// Its bytes, as the disk has them.
     pub file: Arc<File>,
-    /// How many there are.
+    /// In bytes.
     pub size: u64,
     /// The hashes that check its pieces; `None` if the file must be read whole first, as one that an earlier version stored.
     pub hashes: Option<PieceHashes>,
@@ -106,7 +106,7 @@ impl Blobs {
         Self::open_on(Arc::new(SystemDisk), path)
     }
 
-    /// The same, with a disk of the caller's.
+    /// As [`Blobs::open`], on the given disk.
     pub fn open_on(disk: Arc<dyn BlobDisk>, path: &Path) -> io::Result<Self> {
         let incoming = path.join(INCOMING);
         if incoming.try_exists()? {
@@ -239,7 +239,7 @@ pub struct IncomingBlob {
     blake3: PieceHasher,
     sha256: Context,
     size: u64,
-    /// How many of them no sync has covered.
+    /// The bytes written since the last sync.
     unsynced: u64,
 }
 
@@ -272,7 +272,7 @@ impl IncomingBlob {
         Ok(())
     }
 
-    /// How many have come.
+    /// The number of bytes received.
     pub const fn size(&self) -> u64 {
         self.size
     }

@@ -34,7 +34,6 @@ use crate::engine::redb::Redb;
 use crate::engine::sled::Sled;
 use crate::engine::{Engine, EngineError, EngineOptions, Plane, create_directories, drop_page_cache};
 
-/// The folder of the ledger.
 const LEDGER: &str = "ledger";
 
 /// Bytes of memory for rows of the ledger that may be read again.
@@ -53,7 +52,6 @@ pub enum EngineKind {
 }
 
 impl EngineKind {
-    /// Every kind.
     pub const ALL: [Self; 3] = [Self::Fjall, Self::Redb, Self::Sled];
 
     /// Its name: in the configuration, and of its folder.
@@ -80,7 +78,6 @@ impl fmt::Display for EngineKind {
     }
 }
 
-/// A name that is no engine's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be fjall, redb or sled")]
 pub struct NoSuchEngine;
@@ -96,7 +93,6 @@ impl FromStr for EngineKind {
 /// A data directory that cannot be opened. Nothing in it was changed, unless a variant says so.
 #[derive(Debug, Error)]
 pub enum DirectoryError {
-    /// Another process has it open.
     #[error("{} is in use by another process: stop that one, or give this one a data directory of its own", path.display())]
     InUse { path: PathBuf },
     /// It was made with another engine.
@@ -117,7 +113,6 @@ pub enum DirectoryError {
         /// How far it comes now; `None` where it is empty.
         reached: Option<u64>,
     },
-    /// The operating system refuses.
     #[error("cannot use {} as a data directory: {source}", path.display())]
     Io {
         /// The directory, or the file in it.
@@ -125,7 +120,6 @@ pub enum DirectoryError {
         #[source]
         source: io::Error,
     },
-    /// The engine refuses.
     #[error("cannot open the {kind} store in {}: {source}", path.display())]
     Engine {
         path: PathBuf,
@@ -271,7 +265,6 @@ impl Directory {
         }
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -28,7 +28,6 @@ use std::path::{Path, PathBuf};
 use rustix::io::Errno;
 use thiserror::Error;
 
-/// The options of an engine on a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EngineOptions {
     /// Bytes of memory for keys and values that were read and may be read again. Write buffers come on top: each
@@ -87,7 +86,7 @@ impl Table {
     /// Every table of the projections, in the order of their numbers.
     pub const ALL: [Self; 6] = [Self::Meta, Self::Log, Self::Identity, Self::Head, Self::History, Self::Ref];
 
-    /// Those of both planes.
+    /// The tables of both planes.
     const EVERY: [Self; 11] = [
         Self::Meta,
         Self::Log,
@@ -175,12 +174,10 @@ impl Batch {
         rows.into_iter().flatten().map(|(key, value)| (key.as_slice(), value.as_deref()))
     }
 
-    /// The number of keys the batch touches.
     pub fn len(&self) -> usize {
         self.tables.iter().map(BTreeMap::len).sum()
     }
 
-    /// Whether the batch touches nothing.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -212,9 +209,7 @@ impl Batch {
 /// The keys of a scan within one table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyRange {
-    /// Where the range begins.
     pub start: Bound<Vec<u8>>,
-    /// Where it ends.
     pub end: Bound<Vec<u8>>,
 }
 
@@ -270,12 +265,9 @@ fn after_prefix(prefix: &[u8]) -> Bound<Vec<u8>> {
     Bound::Unbounded
 }
 
-/// Which end of a range a scan starts from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
-    /// From the smallest key up.
     Forward,
-    /// From the greatest key down.
     Backward,
 }
 
@@ -337,7 +329,6 @@ pub trait Engine: Send + Sync + 'static {
 /// The disk, or the library that drives it, failed.
 #[derive(Debug, Error)]
 pub enum EngineError {
-    /// The file system has no room left.
     #[error("no space left on the data disk")]
     DiskFull,
     /// The file system can hold no more files, however much room is left.
@@ -349,7 +340,6 @@ pub enum EngineError {
     /// The engine's background work has stopped.
     #[error("the storage engine's background work has stopped")]
     Stuck,
-    /// The files are being reopened.
     #[error("the store is being reopened")]
     Reopening,
     /// Another process holds the files.
@@ -358,10 +348,8 @@ pub enum EngineError {
     /// Stored bytes are corrupt; other data may still be readable.
     #[error("damaged data: {detail}")]
     Damaged {
-        /// The engine's message.
         detail: String,
     },
-    /// The operating system refused an operation.
     #[error("disk: {0}")]
     Io(#[source] io::Error),
 }

@@ -12,10 +12,8 @@ use crate::engine::EngineError;
 /// A read failed. Nothing has changed; reads of other things may still succeed.
 #[derive(Debug, Error)]
 pub enum ReadError {
-    /// The engine failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// A stored value cannot be read.
     #[error(transparent)]
     Record(#[from] RecordError),
     /// An index points to a fact that is missing from the log, or to another one.
@@ -84,7 +82,6 @@ pub enum Fence {
     NoMember,
 }
 
-/// A write was not accepted.
 #[derive(Debug, Error)]
 pub enum WriteError {
     /// A rule of the merge refuses it. Nothing was stored.

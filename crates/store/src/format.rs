@@ -18,7 +18,6 @@ pub const CURRENT: u64 = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Format(u64);
 
-/// A data directory cannot be opened.
 #[derive(Debug, Error)]
 pub enum FormatError {
     /// It was written by a newer version. Nothing was changed.
@@ -36,7 +35,6 @@ pub enum FormatError {
     /// Its format or its identity is missing. Nothing was changed.
     #[error("the data directory is damaged: it has data, but neither the format nor the id of its node")]
     Unlabelled,
-    /// It cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
 }
@@ -106,9 +104,7 @@ fn is_empty(engine: &dyn Engine) -> Result<bool, EngineError> {
 /// What a migration did, or would do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Migration {
-    /// The format before.
     pub from: u64,
-    /// The format after.
     pub to: u64,
     /// Facts that were looked at.
     pub facts: u64,
@@ -116,12 +112,9 @@ pub struct Migration {
     pub rows: u64,
 }
 
-/// Whether a migration writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Run {
-    /// It does all but write.
     Dry,
-    /// It writes.
     Real,
 }
 

@@ -44,13 +44,11 @@ pub use tenant_state::TenantState;
 pub use verifying::{Moment, Verification, Verified};
 pub use writer::LedgerWriter;
 
-/// The copy cannot be read or written.
 #[derive(Debug, Error)]
 pub enum LedgerError {
     /// The engine failed. After a failed write the writer must not be used again.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// A stored value cannot be read.
     #[error(transparent)]
     Record(#[from] RecordError),
     /// An event cannot be folded: where it is of a newer version, nothing after it may be applied by this one.
@@ -62,15 +60,12 @@ pub enum LedgerError {
     /// Rows of the state contradict each other, or their keys.
     #[error("the state of tenant {tenant} is damaged: {what}")]
     State {
-        /// Whose state.
         tenant: plimsoll_domain::id::TenantId,
-        /// What is wrong.
         what: &'static str,
     },
     /// An earlier write failed, or the copy was closed: it has to be reopened.
     #[error("this node's copy of the ledger has failed or is closed: restart the node")]
     Closed,
-    /// It was written by a newer version.
     #[error("the ledger has format {found}, and this version reads format {FORMAT}: use the newer version again")]
     Newer { found: u64 },
 }

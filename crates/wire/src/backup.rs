@@ -12,7 +12,6 @@ use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
 
-/// The number of this format.
 pub const FORMAT: u32 = 1;
 
 /// The size of each piece of a file but the last.
@@ -45,15 +44,14 @@ pub struct SavedTenant {
 /// The bytes that files of packages refer to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedFile {
-    /// The hash of all of them.
+    /// The hash of the whole file.
     pub digest: String,
-    /// How many there are.
+    /// In bytes.
     pub size: u64,
     /// The objects that have them, in order.
     pub pieces: Vec<String>,
 }
 
-/// Bytes end within a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("a record is cut short")]
 pub struct Truncated;
@@ -72,7 +70,6 @@ pub fn encode_records(records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Ve
     bytes
 }
 
-/// Reads what [`encode_records`] has written.
 pub fn decode_records(mut bytes: &[u8]) -> Result<Vec<&[u8]>, Truncated> {
     let mut records = Vec::new();
     while !bytes.is_empty() {

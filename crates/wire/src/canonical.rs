@@ -23,42 +23,36 @@ const DEPTH_MAX: usize = 16;
 /// A value with exactly one encoding in CBOR, and one in JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
-    /// True or false.
     Boolean(bool),
     /// At most [`INTEGER_MAX`] from 0.
     Integer(i64),
     Text(String),
-    /// Values in order.
     List(Vec<Value>),
-    /// Values by name.
     Map(BTreeMap<String, Value>),
 }
 
-/// Bytes that are no canonical value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NotCanonical {
-    /// They end within a value.
     #[error("the bytes end within a value")]
     CutShort,
     /// Of a kind that values have not: a fraction, bytes, a tag.
     #[error("there is a value of another kind at byte {at}")]
     Kind {
-        /// Where.
+        /// The byte offset.
         at: usize,
     },
     /// The value has a shorter form, or the keys of a map are not in order.
     #[error("the value at byte {at} is not in its one form")]
     Form {
-        /// Where.
+        /// The byte offset.
         at: usize,
     },
     /// Deeper than any value is.
     #[error("the values stand too deep in each other at byte {at}")]
     Depth {
-        /// Where.
+        /// The byte offset.
         at: usize,
     },
-    /// Bytes follow the value.
     #[error("{0} bytes follow the value")]
     Trailing(usize),
 }
@@ -78,7 +72,6 @@ impl Value {
         Self::Integer(integer.expect("a count is below 2^53"))
     }
 
-    /// The bytes, as CBOR.
     pub fn to_cbor(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         cbor::write(self, &mut bytes);
@@ -100,7 +93,6 @@ impl Value {
         cbor::read(bytes)
     }
 
-    /// The text, as JSON.
     pub fn to_json(&self) -> String {
         let mut text = String::new();
         json::write(self, &mut text);

@@ -13,7 +13,6 @@ use plimsoll_domain::ledger::packages::{File, Package, Texts};
 
 use crate::canonical::Value;
 
-/// In what form a manifest is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     /// CBOR: the bytes that the digest is of.

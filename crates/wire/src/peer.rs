@@ -64,30 +64,24 @@ const LENGTH_BYTES: usize = 4;
 /// Bytes are not a frame of this version.
 #[derive(Debug, Error)]
 pub enum FrameError {
-    /// Longer than any frame is.
     #[error("a frame of {length} bytes, and {FRAME_BYTES_MAX} are the most there may be")]
     TooLong {
         /// The length it claims.
         length: usize,
     },
-    /// The bytes end within a frame.
     #[error("the bytes end within a frame")]
     CutShort,
     /// Of another version, or no frame at all.
     #[error("a frame of format {format} and schema {schema}, which is not spoken here")]
     Unknown {
-        /// The format byte.
         format: u8,
-        /// The schema byte.
         schema: u8,
     },
     /// The body is not of its schema.
     #[error("the frame's body cannot be read: {0}")]
     Body(#[from] bincode::error::DecodeError),
-    /// Bytes follow the body.
     #[error("{0} bytes follow the frame's body")]
     Trailing(usize),
-    /// A field breaks a rule.
     #[error("the frame's {field} {rule}")]
     Field { field: &'static str, rule: String },
     /// A compressed page cannot be read.
@@ -188,7 +182,6 @@ pub struct Frames {
 }
 
 impl Frames {
-    /// Adds received bytes.
     pub fn push(&mut self, bytes: &[u8]) {
         if self.done > 0 {
             self.bytes.drain(..self.done);

@@ -29,7 +29,6 @@ const RECORD_BYTES_USUAL: usize = 384;
 /// The most bytes of one body: the texts of a transition's refs have 128 KiB at most, the rest less than 2 KiB.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// A stored value cannot be read.
 #[derive(Debug, Error)]
 pub enum RecordError {
     /// Shorter than its header.
@@ -38,9 +37,7 @@ pub enum RecordError {
     /// Written by a newer version, or damaged.
     #[error("the record has format {format} and schema {schema}, which this version does not read")]
     Unknown {
-        /// The format byte.
         format: u8,
-        /// The schema byte.
         schema: u8,
     },
     /// The body is not of its schema.
@@ -52,7 +49,7 @@ pub enum RecordError {
     /// A place in the log is before the pack it is in.
     #[error("the record names a place before the beginning of the log")]
     Place,
-    /// The address of a pull request is none.
+    /// The URL of a pull request is invalid.
     #[error("the record has an address of a pull request that is none")]
     Address,
     /// A name, or a list of them, breaks its rule.
@@ -77,13 +74,10 @@ pub enum RecordError {
         /// The refs it counts.
         counted: u64,
     },
-    /// Bytes follow the body.
     #[error("{0} bytes follow the record's body")]
     Trailing(usize),
-    /// A field breaks its rule.
     #[error("the record breaks a rule: {0}")]
     Field(#[from] Invalid),
-    /// A name breaks its rule.
     #[error("the record breaks a rule: {0}")]
     Text(#[from] TextRule),
 }

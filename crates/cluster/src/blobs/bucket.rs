@@ -43,7 +43,6 @@ const OWNER: &str = "ledger";
 /// With more dropped blobs than this, the tenant's whole folder is listed instead of each blob's.
 const SINGLE_LISTINGS_MAX: usize = 100;
 
-/// An operation on the bucket failed.
 #[derive(Debug, Error)]
 pub enum BucketError {
     /// The object store is unreachable, or refused the request.
@@ -221,7 +220,6 @@ impl Bucket {
         }
     }
 
-    /// Lists the blobs under a folder.
     async fn list(&self, folder: &Path) -> Result<Vec<BlobObject>, BucketError> {
         let stored = |object: ObjectMeta| {
             let mut names = object.location.parts().rev().take(2).map(|name| name.as_ref().to_owned());
@@ -329,7 +327,6 @@ impl Bucket {
         Ok(())
     }
 
-    /// The digests of all blobs of a tenant.
     pub(super) async fn digests(&self, tenant: &TenantId) -> Result<BTreeSet<Digest>, BucketError> {
         Ok(self.list(&self.tenant_folder(tenant)).await?.into_iter().map(|stored| stored.digest).collect())
     }

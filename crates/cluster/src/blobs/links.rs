@@ -19,10 +19,9 @@ pub(super) struct BlobLinks {
     pool: LinkPool,
 }
 
-/// A connection to a member.
 pub(super) struct BlobLink {
     pub(super) link: Link,
-    /// Whether it is the dedicated one.
+    /// Whether this is the connection dedicated to blobs.
     is_dedicated: bool,
 }
 

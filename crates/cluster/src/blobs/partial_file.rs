@@ -22,7 +22,6 @@ pub(super) struct Fetch {
     partial: watch::Sender<Option<PartialFile>>,
 }
 
-/// The fetches in progress.
 #[derive(Default)]
 pub(super) struct Fetches(Mutex<BTreeMap<(TenantId, Digest), Arc<Fetch>>>);
 

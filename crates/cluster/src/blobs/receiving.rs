@@ -78,7 +78,6 @@ impl Receiving {
         Self { pieces, writing }
     }
 
-    /// Appends bytes.
     pub async fn write(&mut self, bytes: Bytes) -> io::Result<()> {
         if self.pieces.send(Piece::Bytes(bytes)).await.is_ok() {
             return Ok(());

@@ -7,7 +7,6 @@ use thiserror::Error;
 
 use super::status::LedgerState;
 
-/// A command failed, or its outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SubmitError {
     /// The rules of the ledger refuse the command.
@@ -33,7 +32,6 @@ pub enum SubmitError {
     OutcomeUnknown,
 }
 
-/// The Raft server cannot start.
 #[derive(Debug, Error)]
 pub enum StartError {
     /// The local replica cannot be read or written.
@@ -44,7 +42,6 @@ pub enum StartError {
     Refused(String),
 }
 
-/// No ledger was formed.
 #[derive(Debug, Error)]
 pub enum FormError {
     /// This node already has a ledger.
@@ -64,7 +61,6 @@ pub enum FormError {
     Start(#[from] StartError),
 }
 
-/// The ledger was not recovered.
 #[derive(Debug, Error)]
 pub enum RecoverError {
     /// This node has no ledger.
@@ -87,7 +83,6 @@ pub enum RecoverError {
     Start(#[from] StartError),
 }
 
-/// A peer's request cannot be handled.
 #[derive(Debug, Error)]
 pub enum AnswerError {
     /// The local replica cannot be read or written.

@@ -27,12 +27,10 @@ use super::status::{LedgerState, LedgerStatus};
 use super::{bootstrap, deciding, election, forwarding, quorum_recovery, read_index, rpc_handlers, submitting, voters};
 use crate::mutex::lock;
 
-/// The arguments of [`Consensus::start`].
 pub struct ConsensusOptions {
     pub node: NodeId,
     /// The local replica of the ledger.
     pub disk: LedgerDisk,
-    /// The other nodes.
     pub peers: Arc<dyn Peers>,
     /// The source of the events' timestamps.
     pub wall_clock: WallClock,
@@ -147,7 +145,6 @@ impl Consensus {
         self.shared.leads()
     }
 
-    /// Handles a request of another node.
     pub async fn answer(&self, asker: NodeId, question: Question) -> Result<Answer, AnswerError> {
         rpc_handlers::answer(&self.shared, asker, question).await
     }

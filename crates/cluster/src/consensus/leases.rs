@@ -37,7 +37,6 @@ impl Leases {
         lock(&self.0).get(&attempt).map(|lease| lease.renewed_at)
     }
 
-    /// Forgets a lease that has ended.
     pub fn remove(&self, attempt: Mark) {
         lock(&self.0).remove(&attempt);
     }

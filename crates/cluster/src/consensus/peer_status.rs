@@ -23,7 +23,6 @@ pub(super) struct PeerStatus {
     pub(super) former: Vec<FormerLedger>,
     /// The last entry of its log.
     pub(super) last: Option<LogPlace>,
-    /// The number of its events.
     pub(super) events: u64,
     /// Its applied index and the digest of its state there. `None` if it folds events by another version of the rules.
     pub(super) state: Option<(u64, u128)>,

@@ -77,7 +77,6 @@ impl Seat {
         Some(log_id.map_or(0, |log_id| log_id.index))
     }
 
-    /// The leader, as far as this seat knows.
     pub(super) fn leader(&self) -> Option<NodeId> {
         leader_in(&self.raft.server_metrics().borrow())
     }

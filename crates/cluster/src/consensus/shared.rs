@@ -146,7 +146,6 @@ impl Shared {
     }
 }
 
-/// The seat of this node, if it has one.
 #[derive(Default)]
 pub(super) struct CurrentSeat {
     seat: watch::Sender<Option<Arc<Seat>>>,

@@ -8,7 +8,6 @@ use plimsoll_domain::projection::Fingerprint;
 /// Whether the ledger accepts commands at this node, or why it does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LedgerState {
-    /// There is no ledger.
     None,
     /// This node is not in the Raft membership yet, or it leads a new ledger whose voters are not promoted yet.
     Forming,
@@ -29,7 +28,6 @@ impl LedgerState {
     #[expect(non_upper_case_globals, reason = "it was a variant")]
     pub const Apart: Self = Self::Diverged;
 
-    /// All states.
     pub const ALL: [Self; 7] =
         [Self::None, Self::Forming, Self::Ready, Self::NoMajority, Self::UpgradeNeeded, Self::Failed, Self::Diverged];
 

@@ -32,7 +32,7 @@ use super::state_machine::{Progress, StateMachine};
 use super::translate::Types;
 use super::*;
 
-/// Far more than anything takes.
+/// A timeout far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -170,7 +170,7 @@ impl Net {
 }
 
 impl Node {
-    /// The power goes.
+    /// Simulates a power loss.
     async fn crash(self, net: &Net) -> Memory {
         net.0.lock().unwrap().nodes.remove(&self.id);
         self.disk.abort();

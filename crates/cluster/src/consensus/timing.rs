@@ -8,7 +8,6 @@ pub(super) const RPC_TIMEOUT: Duration = Duration::from_secs(5);
 /// The values that depend on the round-trip time between the members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// The interval between the leader's heartbeats.
     pub heartbeat: Duration,
     /// The minimum election timeout. The randomized timeout is up to twice as long.
     pub election: Duration,

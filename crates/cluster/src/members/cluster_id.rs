@@ -60,7 +60,6 @@ impl fmt::Display for Claim {
     }
 }
 
-/// The header is malformed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MalformedClaim;
 

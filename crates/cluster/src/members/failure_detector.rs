@@ -64,7 +64,6 @@ impl Codec<SwimId> for SwimCodec {
     }
 }
 
-/// Writes a body, unless the datagram is full.
 fn put(body: &[u8], buffer: &mut impl BufMut) -> Result<(), FrameError> {
     if buffer.remaining_mut() < body.len() {
         return Err(FrameError::TooLong { length: body.len() });

@@ -47,7 +47,6 @@ pub enum LeaveError {
          was removed, its latest writes may be on this disk only"
     )]
     NoMember,
-    /// The roster cannot be stored.
     #[error(transparent)]
     Write(#[from] WriteError),
 }

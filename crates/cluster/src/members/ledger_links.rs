@@ -33,7 +33,6 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 pub(crate) struct LedgerLinks {
     context: Arc<Context>,
     pool: Arc<LinkPool>,
-    /// Connections that are being made.
     connecting: Mutex<JoinSet<()>>,
 }
 

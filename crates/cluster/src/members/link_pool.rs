@@ -20,7 +20,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(crate) struct LinkPool(Mutex<BTreeMap<NodeId, Slot>>);
 
-/// The entry of one member.
 #[derive(Default)]
 pub(crate) struct Slot {
     pub(crate) link: Option<Link>,

@@ -23,7 +23,6 @@ use crate::projection::feed_choice::{Plan, plan};
 /// What the failure detector thinks of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Liveness {
-    /// It answers.
     Alive,
     /// It missed a probe, and has not refuted the suspicion yet.
     Suspect,
@@ -46,7 +45,6 @@ pub(crate) struct Heartbeat {
     /// The sequence of its latest durable fact.
     pub(crate) sequence: u64,
     pub(crate) facts: Fingerprint,
-    /// Whether it is ready to serve.
     pub(crate) ready: bool,
 }
 
@@ -204,12 +202,10 @@ impl Roster {
         self.lock().is_empty()
     }
 
-    /// The connection to a peer, if there is one.
     pub(crate) fn link(&self, node: NodeId) -> Option<Link> {
         self.lock().get(&node)?.link.clone()
     }
 
-    /// The connections to all peers that have one.
     pub(crate) fn links(&self) -> Vec<(NodeId, Link)> {
         self.lock().iter().filter_map(|(node, peer)| Some((*node, peer.link.clone()?))).collect()
     }

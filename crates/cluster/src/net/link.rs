@@ -103,7 +103,6 @@ pub(crate) enum LinkError {
     Superseded,
 }
 
-/// Displays why this node refused a peer.
 pub(crate) struct RefusedByUs<'a>(pub(crate) &'a HelloRefusal);
 
 impl fmt::Display for RefusedByUs<'_> {
@@ -126,7 +125,6 @@ impl fmt::Display for RefusedByUs<'_> {
     }
 }
 
-/// Displays why a peer refused this node.
 pub(crate) struct RefusedByPeer<'a>(pub(crate) &'a HelloRefusal);
 
 impl fmt::Display for RefusedByPeer<'_> {
@@ -183,7 +181,6 @@ impl Process {
     }
 }
 
-/// The parameters of a handshake.
 pub(crate) struct Greeting {
     pub(crate) hello: Hello,
     pub(crate) identity: Arc<ClusterIdentity>,
@@ -261,7 +258,6 @@ impl Link {
         self.version
     }
 
-    /// The process at the other end.
     pub(crate) const fn process(&self) -> Process {
         self.process
     }

@@ -10,7 +10,6 @@ use tokio::sync::Notify;
 use crate::net::tls::Tls;
 use crate::net::transport::{Connector, Listener, Stream};
 
-/// How connections between nodes are protected.
 #[derive(Debug, Clone)]
 pub enum Security {
     /// Not at all: then the peer port binds loopback only.
@@ -45,11 +44,8 @@ impl Security {
 
 /// The sockets of a node's peer port.
 pub struct Network {
-    /// Accepts connections from peers.
     pub listener: Box<dyn Listener>,
-    /// Connects to peers.
     pub connector: Arc<dyn Connector>,
-    /// How connections are protected.
     pub security: Security,
 }
 

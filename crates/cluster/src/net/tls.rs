@@ -62,7 +62,6 @@ struct Shared {
     current: Mutex<Arc<Credentials>>,
 }
 
-/// What [`Tls::reload`] found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reloaded {
     /// The files are, byte for byte, those in use.

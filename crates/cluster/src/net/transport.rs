@@ -13,10 +13,8 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for T {}
 
-/// A connection that is being made.
 pub type Connecting<'a> = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send + 'a>>;
 
-/// Accepts connections.
 pub trait Listener: Send + 'static {
     /// Its own address, with the port it was given.
     ///
@@ -28,7 +26,6 @@ pub trait Listener: Send + 'static {
     fn accept(&mut self) -> Connecting<'_>;
 }
 
-/// Makes connections.
 pub trait Connector: Send + Sync + 'static {
     /// Connects to `<host>:<port>`.
     fn connect<'a>(&'a self, address: &'a str) -> Connecting<'a>;

@@ -55,7 +55,6 @@ pub(crate) enum RunError {
     TooMany,
 }
 
-/// The statistics of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Run {
     pub(crate) questions: u32,

@@ -51,7 +51,6 @@ const ACKNOWLEDGE_EVERY: Duration = Duration::from_millis(40);
 /// How long to wait for a clock sample after a fact from the future: a few of the first heartbeats, over any distance.
 const COMPARING_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Why a feed has ended.
 #[derive(Debug, Error)]
 pub(crate) enum FeedEnd {
     /// The connection failed, or timed out.
@@ -103,7 +102,6 @@ struct Follower<'a> {
 #[derive(Clone, Copy)]
 struct Progress {
     sequence: u64,
-    /// The bytes of its facts.
     bytes: usize,
     /// All facts that the peer had by this moment are here. `None` if more pages follow, or the clocks are not compared yet.
     as_of: Option<Moment>,

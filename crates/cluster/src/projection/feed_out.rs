@@ -69,7 +69,6 @@ impl Drop for Following<'_> {
     }
 }
 
-/// Reads the follower's acknowledgements.
 async fn read_acks(
     context: &Context,
     follower: NodeId,
@@ -97,7 +96,6 @@ struct FeedSender<'a> {
     sender: Sender<Bytes>,
     echo: &'a Mutex<Option<Echo>>,
     recent: Recent,
-    /// The fingerprint that was sent last.
     facts: Option<Fingerprint>,
     /// Watermarks to relay once the feed has reached this sequence.
     relayed: Option<(u64, Vec<RemoteProgress>)>,

@@ -19,7 +19,6 @@ use crate::net::link::LinkError;
 const FACTS_MAX: usize = 256;
 const BYTES_MAX: usize = FRAME_BYTES_MAX / 4;
 
-/// The result of a read repair.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Asked {
     /// The members that did not answer.

@@ -10,7 +10,6 @@ use crate::context::Context;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenThere {
     pub node: NodeId,
-    /// Where it is.
     pub region: Region,
     /// `None` if the member did not answer, and `Some(None)` if it does not have the artifact.
     pub token: Option<Option<Token>>,

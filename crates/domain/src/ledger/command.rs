@@ -55,22 +55,15 @@ impl fmt::Debug for CommandId {
 pub struct Command {
     pub tenant: TenantId,
     pub actor: Actor,
-    /// The id that identifies retries.
     pub id: CommandId,
-    /// The requested change.
     pub body: CommandBody,
 }
 
-/// The requested change, by product.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandBody {
-    /// Concerns a directive or a pull request.
     Directives(directives::Command),
-    /// Concerns a package.
     Packages(packages::Command),
-    /// Concerns a validation queue.
     Validation(validation::Command),
-    /// Concerns an environment.
     Environments(environments::Command),
 }
 

@@ -8,14 +8,12 @@ use super::ruling::{Refusal, Ruling, Times};
 use super::{directives, environments, packages, validation};
 use crate::timestamp::UnixNanos;
 
-/// The outcome of deciding a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
     /// The command takes effect once this event is committed.
     Event(Event),
     /// The command changes nothing: it is a retry, or the state is already as requested. An existing event answers it.
     Done { by: Sequence },
-    /// It cannot be carried out.
     Refused(Refusal),
 }
 

@@ -26,17 +26,14 @@ pub use repository::{Repository, RepositoryId};
 pub(super) use fold::fold;
 pub(super) use judge::judge;
 
-/// A change to a directive or a pull request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A directive was written.
     Written {
         /// As it is from now on.
         directive: Box<Directive>,
         /// The revision that was frozen of it.
         frozen: Option<RevisionNumber>,
     },
-    /// A directive was retired.
     Retired {
         /// As it was last.
         directive: Box<Directive>,

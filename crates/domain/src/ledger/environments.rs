@@ -15,7 +15,6 @@ pub use environment::{DeployedPackage, Deployment, Environment, EnvironmentName,
 pub(super) use fold::fold;
 pub(super) use judge::judge;
 
-/// A change to an environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     /// Something else runs there. The environment is as it is from now on.

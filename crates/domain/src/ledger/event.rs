@@ -7,28 +7,23 @@ use super::{directives, environments, packages, validation};
 use crate::id::LedgerId;
 use crate::timestamp::UnixNanos;
 
-/// Where an event comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     pub actor: Actor,
     pub command: CommandId,
-    /// The digest of the command's body.
     pub command_digest: u128,
     /// When it was decided, by the clock of the leader. Never before the event that precedes it.
     pub created_at: UnixNanos,
 }
 
-/// An event of a tenant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     /// Its number among the tenant's.
     pub sequence: Sequence,
-    /// Where it comes from.
     pub origin: Origin,
     pub body: EventBody,
 }
 
-/// The change, by product.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EventBody {
     /// A no-op: the state was already as requested. It is recorded so that a retry is recognized even after the state has changed.
@@ -43,13 +38,9 @@ pub enum EventBody {
         /// Versions, revisions and requests continue above this.
         floor: u64,
     },
-    /// Concerns a directive or a pull request.
     Directives(directives::Event),
-    /// Concerns a package.
     Packages(packages::Event),
-    /// Concerns a validation queue.
     Validation(Box<validation::Event>),
-    /// Concerns an environment.
     Environments(environments::Event),
 }
 

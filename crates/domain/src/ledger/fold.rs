@@ -87,7 +87,6 @@ fn history(before: u128, event: &Event) -> u128 {
     digester.finish_128()
 }
 
-/// Whether an event was folded in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Applied {
     /// It was the next one.
@@ -118,7 +117,6 @@ struct Pending {
 }
 
 impl<'a, State: Rows> Draft<'a, State> {
-    /// A draft without changes.
     pub const fn over(base: &'a State) -> Self {
         let base_rows = RefCell::new(BTreeMap::new());
         Self { base, rows: BTreeMap::new(), base_rows, origins: RefCell::new(BTreeMap::new()) }

@@ -10,7 +10,6 @@ macro_rules! count_newtype {
         crate::newtype::number_newtype!($(#[$doc])* #[derive(Default)] $name);
 
         impl $name {
-            /// The one after it.
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0 + 1)
@@ -74,13 +73,11 @@ impl Epochs {
     }
 }
 
-/// The precondition of a write.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Expected {
     /// No precondition.
     #[default]
     Unsaid,
-    /// The object does not exist.
     Absent,
     /// The object exists, in any version.
     Present,
@@ -88,7 +85,6 @@ pub enum Expected {
 }
 
 impl Expected {
-    /// Adds it to the digest of a command.
     pub(super) fn add_to(&self, digester: &mut Digester) {
         match self {
             Self::Unsaid => digester.number(0),

@@ -43,14 +43,11 @@ pub(super) use fold::fold;
 pub(super) use judge::judge;
 pub(super) use retention::replaced;
 
-/// A change to a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// It was created.
     Created(Box<Package>),
-    /// A file was added.
     FileIngested(Box<File>),
-    /// It was closed: nothing comes in any more.
+    /// The package was finalised, and accepts no more files.
     Finalized {
         package: PackageId,
         manifest: Manifest,
@@ -62,14 +59,13 @@ pub enum Event {
     /// Files of an expired package are gone; with the last of them, the package.
     FilesDropped {
         package: PackageId,
-        /// Where they were.
+        /// The paths of the dropped files.
         paths: Vec<RelativePath>,
-        /// The bytes that no file names any more.
+        /// The blobs that have lost their last reference.
         bytes: Vec<Digest>,
     },
     /// It was deleted: it is hidden, and its files will be dropped.
     Deleted(Box<DeletedPackage>),
-    /// Concerns an upload.
     Upload(UploadEvent),
 }
 

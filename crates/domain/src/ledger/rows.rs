@@ -16,10 +16,8 @@ use super::text::Digest;
 use super::validation::{CommitId, QueueKey, QueueName, QueueRow};
 use crate::timestamp::UnixNanos;
 
-/// The key of a row.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {
-    /// The head of the tenant's event stream.
     StreamHead,
     /// The stored answer for a retry of a command.
     Answer(CommandId),
@@ -54,9 +52,7 @@ pub enum Key {
     UnnamedPullRequest(u64),
     /// A repository, by its forge and its number there.
     Repository(Arc<str>, RepositoryId),
-    /// A package that was deleted.
     DeletedPackage(PackageId),
-    /// A row of a validation queue.
     Validation(QueueName, QueueKey),
     /// The commit that has merged a pull request.
     Merge(PullRequestUrl),
@@ -65,73 +61,45 @@ pub enum Key {
     Environment(EnvironmentName),
     /// An entry of its history, by the event that recorded it.
     Deployment(EnvironmentName, Sequence),
-    /// The epochs of the tenant.
     Epochs,
 }
 
 /// A row of the state: a value, and the names in it that make its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Row {
-    /// See [`Key::StreamHead`].
     StreamHead(StreamHead),
-    /// See [`Key::Answer`].
     Answer(CommandId, Answer),
-    /// See [`Key::Directive`].
     Directive(Directive),
-    /// See [`Key::WrittenBy`].
     WrittenBy(Sequence, DirectiveId),
-    /// See [`Key::Revision`].
     Revision(Revision),
-    /// See [`Key::PullRequest`].
     PullRequest(PullRequest),
-    /// See [`Key::Package`].
     Package(Package),
-    /// See [`Key::Listed`].
     Listed(Facet, Sequence, PackageId),
-    /// See [`Key::File`].
     File(File),
-    /// See [`Key::PathUse`].
     PathUse(PackageId, ComparedPath, PathUse),
-    /// See [`Key::Blob`].
     Blob(UsedBlob),
-    /// See [`Key::BlobBySha256`].
     BlobBySha256(Sha256, Digest),
-    /// See [`Key::Due`].
     Due(UnixNanos, PackageId),
-    /// See [`Key::Stored`].
     Stored(Stored),
-    /// See [`Key::Upload`].
     Upload(Upload),
-    /// See [`Key::Part`].
     Part(UploadId, u64, Blob),
-    /// See [`Key::UploadDue`].
     UploadDue(UnixNanos, UploadId),
-    /// See [`Key::Unnamed`].
     Unnamed(Unnamed),
     /// See [`Key::UnnamedPullRequest`]. A directive may have named it since.
     UnnamedPullRequest(u64, PullRequestUrl),
-    /// See [`Key::Repository`].
     Repository(Repository),
-    /// See [`Key::DeletedPackage`].
     DeletedPackage(DeletedPackage),
-    /// See [`Key::Validation`].
     Validation(QueueName, QueueRow),
-    /// See [`Key::Merge`].
     Merge(MergeCommit),
-    /// See [`Key::MergedBy`].
     MergedBy(CommitId, PullRequestUrl),
-    /// See [`Key::Environment`].
     Environment(Environment),
-    /// See [`Key::Deployment`].
     Deployment(EnvironmentName, Deployment),
-    /// See [`Key::Epochs`].
     Epochs(Epochs),
 }
 
 /// The stored answer for a retry of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Answer {
-    /// The digest of the command's body.
     pub command_digest: u128,
     /// The event that answers it.
     pub by: Sequence,
@@ -153,7 +121,6 @@ pub struct UsedBlob {
     pub uses: u64,
 }
 
-/// The storage usage of a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stored {
     /// The total size of the referenced blobs, each counted once.
@@ -171,7 +138,6 @@ pub struct Unnamed {
     pub next: u64,
 }
 
-/// The head of a tenant's event stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StreamHead {
     /// The number of the latest event.
@@ -218,23 +184,18 @@ impl Row {
     }
 }
 
-/// A change to one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     /// Inserts a row. The rules of `decide` guarantee that its key is free, so the store need not read it.
     Add(Row),
-    /// Inserts or replaces a row.
     Put(Row),
-    /// Removes a row.
     Remove(Key),
 }
 
 /// Read access to the state of one tenant.
 pub trait Rows {
-    /// Why a row cannot be read.
     type Error;
 
-    /// The row under a key.
     fn row(&self, key: &Key) -> Result<Option<Row>, Self::Error>;
 
     /// Where an event comes from; `None` where there is none of this number.
@@ -296,7 +257,6 @@ pub(super) fn stream_head<State: Rows>(state: &State) -> Result<StreamHead, Stat
     Ok(stream_head_row(state)?.unwrap_or_default())
 }
 
-/// The epochs of a tenant.
 pub fn epochs<State: Rows>(state: &State) -> Result<Epochs, State::Error> {
     Ok(epochs_row(state)?.unwrap_or_default())
 }

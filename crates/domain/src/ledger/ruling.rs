@@ -8,16 +8,13 @@ use super::text::Digest;
 use super::{directives, packages, validation};
 use crate::timestamp::UnixNanos;
 
-/// Why a command cannot be carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Refusal {
     /// A different command has used the same id.
     #[error("the idempotency key was used for something else")]
     KeyReused,
-    /// The object does not exist.
     #[error("it does not exist")]
     NotThere,
-    /// It was retired.
     #[error("it was retired")]
     Retired,
     /// The precondition does not hold.
@@ -59,13 +56,12 @@ pub enum Refusal {
     /// The blob has no reference, and blobs were dropped since it was stored.
     #[error("the bytes may have been deleted since they were stored")]
     BytesDropped,
-    /// A package is kept as long as that already.
+    /// The new expiry time is not later than the present one.
     #[error("the package is kept until {} already", .present.map_or_else(|| "the end of time".to_owned(), UnixNanos::to_text))]
     NotLater {
         /// Until when it is kept; `None` is for ever.
         present: Option<UnixNanos>,
     },
-    /// The package is on hold.
     #[error("the package is held: release it first")]
     Held,
     /// The time of the package, or of its files, has not come.

@@ -18,7 +18,6 @@ pub struct State {
 }
 
 impl State {
-    /// All rows, by key.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values()
     }

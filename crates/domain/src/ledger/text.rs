@@ -16,7 +16,6 @@ hash_newtype! {
 }
 
 impl Digest {
-    /// The digest of bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Self(*blake3::hash(bytes).as_bytes())
     }
@@ -31,7 +30,6 @@ impl Digest {
     }
 }
 
-/// A text that is no digest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be blake3: and 64 lower-case hex digits")]
 pub struct NotADigest;
@@ -43,14 +41,12 @@ pub enum Text {
     Within(Arc<str>),
     /// A text longer than [`TEXT_WITHIN_BYTES_MAX`], which is kept apart.
     Apart {
-        /// The digest of its bytes.
         digest: Digest,
         bytes: u64,
     },
 }
 
 impl Text {
-    /// The form of a text.
     pub fn of(text: &Arc<str>) -> Self {
         if text.len() > TEXT_WITHIN_BYTES_MAX {
             Self::Apart { digest: Digest::of(text.as_bytes()), bytes: text.len() as u64 }

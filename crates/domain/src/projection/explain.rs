@@ -16,7 +16,6 @@ pub struct Decider {
     pub stamp: Timestamp,
 }
 
-/// The reason for the state of a ref.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Why {
     /// No transition disagrees.
@@ -40,7 +39,6 @@ pub struct DecidedRef {
     pub disputed: Vec<(Decider, Resolution)>,
 }
 
-/// The explanation of a projection.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Explanation {
     /// The status and its source: the visible transition with the greatest effective stamp (rule 2). `None` if none is visible.
@@ -52,7 +50,6 @@ pub struct Explanation {
 /// The transitions that have one ref, in stamp order.
 type Mentions<'a> = Vec<(Decider, Option<&'a Resolution>)>;
 
-/// Explains the projection of one artifact's visible facts.
 pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
     let mut transitions: Vec<(Timestamp, &Transition)> = visible
         .into_iter()
@@ -99,7 +96,6 @@ fn decide(key: &RefKey, mentions: Mentions<'_>) -> DecidedRef {
 }
 
 impl DecidedRef {
-    /// The state it explains.
     pub fn state(&self) -> RefState {
         match &self.resolution {
             None => RefState::Pending,

@@ -18,7 +18,6 @@ pub struct Fact {
     pub last: Timestamp,
 }
 
-/// The content of a fact.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Body {
     /// An artifact took on a status.
@@ -45,12 +44,10 @@ impl Body {
 }
 
 impl Fact {
-    /// A body with its first stamp.
     pub const fn new(body: Body, stamp: Timestamp) -> Self {
         Self { body, first: stamp, last: stamp }
     }
 
-    /// The artifact it is about.
     pub const fn artifact(&self) -> &ArtifactId {
         match &self.body {
             Body::Transition(transition) => &transition.artifact,
@@ -58,7 +55,6 @@ impl Fact {
         }
     }
 
-    /// The transition, if it is one.
     pub const fn transition(&self) -> Option<&Transition> {
         match &self.body {
             Body::Transition(transition) => Some(transition),

@@ -16,7 +16,6 @@ use crate::timestamp::Timestamp;
 pub struct Fingerprint {
     /// The sum of the facts' hashes, modulo 2^128.
     pub sum: u128,
-    /// How many facts there are.
     pub count: u64,
 }
 
@@ -25,12 +24,10 @@ pub struct Fingerprint {
 pub struct FactHash(u128);
 
 impl FactHash {
-    /// The hash of a fact.
     pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
         Self(hash(tenant, fact))
     }
 
-    /// The hash with this number.
     pub const fn new(number: u128) -> Self {
         Self(number)
     }
@@ -46,7 +43,6 @@ impl FactHash {
 }
 
 impl Fingerprint {
-    /// Adds a fact to the set.
     pub fn add(&mut self, tenant: &TenantId, fact: &Fact) {
         self.add_hash(FactHash::of(tenant, fact));
     }

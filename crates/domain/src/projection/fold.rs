@@ -37,7 +37,7 @@ pub struct Winner {
 /// The effect of a fact on a projection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Merge {
-    /// The token is another one now.
+    /// The token has changed.
     Advanced,
     /// The fact is new, or its stamps are, and the token is the same: an older fact that changed nothing visible.
     Absorbed,
@@ -45,7 +45,6 @@ pub enum Merge {
     Duplicate,
 }
 
-/// The outcome of a merge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Merged {
     pub merge: Merge,
@@ -63,7 +62,6 @@ impl Projection {
         self.winner.is_some()
     }
 
-    /// Asserts the invariants of the state.
     pub fn check(&self) {
         let winner = self.winner.as_ref().map(|winner| winner.stamp);
         assert!(self.seen >= winner, "what wins was seen: {self:?}");

@@ -12,7 +12,7 @@ use crate::id::ArtifactId;
 /// The emitter's precondition on the artifact's state at this node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Expectation {
-    /// Nothing.
+    /// No precondition.
     #[default]
     Any,
     /// It is projected here (`If-Match: *`).
@@ -24,7 +24,6 @@ pub enum Expectation {
 }
 
 impl Expectation {
-    /// Whether it holds.
     pub fn holds(&self, projection: &Projection, artifact: &ArtifactId) -> bool {
         let token = || projection.token(artifact).filter(|_| projection.is_visible());
         match self {

@@ -12,15 +12,12 @@ use crate::id::{ArtifactId, TenantId, TransitionId};
 pub struct FactKey([u8; Self::BYTES]);
 
 impl FactKey {
-    /// The size of a key.
     pub const BYTES: usize = 16;
 
-    /// The key with these bytes.
     pub const fn new(bytes: [u8; Self::BYTES]) -> Self {
         Self(bytes)
     }
 
-    /// The key of a fact.
     pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
         match &fact.body {
             Body::Transition(transition) => Self::of_transition(tenant, &transition.id),
@@ -28,12 +25,10 @@ impl FactKey {
         }
     }
 
-    /// The key of the fact of a transition id.
     pub fn of_transition(tenant: &TenantId, transition: &TransitionId) -> Self {
         Self::of_names("identity", tenant, transition.as_str())
     }
 
-    /// The key of the tombstone of an artifact.
     pub fn of_tombstone(tenant: &TenantId, artifact: &ArtifactId) -> Self {
         Self::of_names("tombstone", tenant, artifact.as_str())
     }

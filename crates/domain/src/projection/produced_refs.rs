@@ -55,7 +55,6 @@ impl Resolution {
     }
 }
 
-/// The state of one ref of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RefState {
     /// Only its key.
@@ -99,12 +98,10 @@ impl RefState {
 pub struct RefsDigest {
     /// The sum of the refs' hashes, modulo 2^128.
     pub sum: u128,
-    /// How many refs there are.
     pub count: u64,
 }
 
 impl RefsDigest {
-    /// Adds a ref to the set.
     pub fn add(&mut self, key: &RefKey, state: &RefState) {
         self.sum = self.sum.wrapping_add(hash(key, state));
         self.count += 1;
@@ -151,7 +148,6 @@ impl RefRows {
         self.loaded.insert(key, state);
     }
 
-    /// The current state of a ref.
     pub fn get(&self, key: &RefKey) -> Option<&RefState> {
         self.changed.get(key).or_else(|| self.loaded.get(key))
     }

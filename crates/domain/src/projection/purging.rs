@@ -144,7 +144,7 @@ mod laws {
         purging: Vec<Replica>,
         keeping: Vec<Replica>,
         now: u64,
-        /// When each had told each other one everything.
+        /// When each node last sent all its facts to each other node.
         told: [[u64; NODES]; NODES],
         /// Until when a client may retry a transition: for the retention after its artifact was retired, if that does not come back.
         retried_until: BTreeMap<u8, u64>,

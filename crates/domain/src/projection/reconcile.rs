@@ -47,7 +47,6 @@ pub const QUESTIONS_MAX: u32 = 65_536;
 /// The most overhead for one differing fact: four levels of sixteen fingerprints and the digests of a leaf, with their ranges.
 pub const DIFFERENCE_BYTES: usize = 4 * (3 + Range::CHILDREN * 24) + 3 + 8 * FEW as usize + 64;
 
-/// A request to the peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
     /// The fingerprints of the children of these ranges: at most [`RANGES_MAX`], none of them a leaf.
@@ -63,12 +62,10 @@ pub enum Question {
     },
 }
 
-/// The peer's response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// The fingerprints of the children of each range, in the order asked.
     Children(Vec<[Fingerprint; Range::CHILDREN]>),
-    /// A page of facts.
     Facts {
         /// The facts, by key: as many as fit the page, and at least one if there is any.
         facts: Vec<(TenantId, Fact)>,
@@ -102,10 +99,8 @@ pub enum Malformed {
 
 /// A replica, as reconciliation reads it. It may change between two calls.
 pub trait Summary {
-    /// Facts could not be read.
     type Failure;
 
-    /// The fingerprint of the facts of a range.
     fn fingerprint(&self, range: Range) -> Fingerprint;
 
     /// Up to `limit` digests of a range's facts after the key `after`, in key order. An omitted fact is fetched needlessly.
@@ -113,7 +108,6 @@ pub trait Summary {
 }
 
 impl Question {
-    /// Validates a peer's question.
     pub fn check(&self) -> Result<(), Malformed> {
         let (ranges, have) = match self {
             Self::Compare(ranges) => (ranges, 0),

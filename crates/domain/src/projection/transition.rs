@@ -10,7 +10,6 @@ use super::produced_refs::{RefKey, Resolution};
 use super::token::{NotAToken, Token};
 use crate::id::{ArtifactId, Status, TextRule, TransitionId, check_no_control, check_plain};
 
-/// The most refs one transition may produce.
 pub const PRODUCED_REFS_MAX: usize = 256;
 
 /// The most bytes of a repository's name and of an idempotency key.
@@ -38,7 +37,6 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    /// The status the artifact takes on.
     pub status: Status,
     refs: Vec<ProducedRef>,
 }
@@ -63,15 +61,11 @@ pub struct Submission {
 /// A client's unvalidated input.
 #[derive(Debug, Clone, Default)]
 pub struct Draft {
-    /// See [`ArtifactId`].
     pub artifact_id: String,
-    /// See [`TransitionId`].
     pub transition_id: String,
-    /// See [`Status`].
     pub status: String,
     /// At most [`PRODUCED_REFS_MAX`].
     pub produced_refs: Vec<RefDraft>,
-    /// See [`Token`].
     pub committed_version: Option<String>,
 }
 
@@ -101,7 +95,6 @@ impl RefDraft {
     }
 }
 
-/// A field of a request breaks its rule.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{field} {rule}")]
 pub struct Invalid {
@@ -110,27 +103,21 @@ pub struct Invalid {
     pub rule: Rule,
 }
 
-/// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
     #[error(transparent)]
     Text(#[from] TextRule),
-    /// More refs than allowed.
     #[error("must have at most {PRODUCED_REFS_MAX} items, and has {actual}")]
     TooMany {
-        /// How many there are.
         actual: usize,
     },
     /// More text than allowed.
     #[error("must have at most {REFS_TEXT_BYTES_MAX} bytes of text together, and has {actual}")]
     TooMuchText {
-        /// How many bytes there are.
         actual: usize,
     },
-    /// A number out of its range.
     #[error("must be 1 to {NUMBER_MAX}, and is {actual}")]
     Number { actual: u64 },
-    /// Not a time.
     #[error("must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]
     NotATime,
     /// The ref stands in the same request already.

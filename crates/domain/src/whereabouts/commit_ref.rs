@@ -49,7 +49,6 @@ impl CommitRef {
         (before.is_empty() || before.ends_with('@') || is_in_url).then_some(commit)
     }
 
-    /// A commit with its whole id.
     pub fn new(repository: Option<RepositoryName>, commit: &CommitId) -> Self {
         Self { repository, digits: commit.as_str().into() }
     }
@@ -69,7 +68,6 @@ impl CommitRef {
         self.repository.as_ref().zip(repository).is_none_or(|(own, other)| own.may_mean(other) || other.may_mean(own))
     }
 
-    /// Whether the two name the same commit.
     pub fn is_same(&self, other: &Self) -> bool {
         (self.digits.starts_with(&*other.digits) || other.digits.starts_with(&*self.digits))
             && self.may_be_in(other.repository.as_ref())

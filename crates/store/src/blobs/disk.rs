@@ -14,7 +14,6 @@ pub trait BlobDisk: fmt::Debug + Send + Sync {
     fn sync_folder(&self, folder: &Path) -> io::Result<()>;
 }
 
-/// The disk of the machine.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemDisk;
 

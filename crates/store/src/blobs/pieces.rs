@@ -49,12 +49,10 @@ impl PieceHashes {
         self.hashes.concat()
     }
 
-    /// The hash of the whole file.
     pub const fn digest(&self) -> &Digest {
         &self.digest
     }
 
-    /// How many bytes the file has.
     pub const fn size(&self) -> u64 {
         self.size
     }
@@ -110,7 +108,6 @@ pub struct PieceHasher {
 }
 
 impl PieceHasher {
-    /// Adds the next bytes.
     pub fn update(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             // Not before: the only piece of a file is hashed as the root.

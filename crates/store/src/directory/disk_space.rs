@@ -164,7 +164,7 @@ fn ballast(path: &Path) -> PathBuf {
     path.join("BALLAST")
 }
 
-/// Whether there was one.
+/// Frees the ballast. Returns whether there was any.
 fn give_back_ballast(path: &Path) -> Result<bool, EngineError> {
     let ballast = ballast(path);
     if !ballast.exists() {

@@ -24,9 +24,9 @@ const UNSYNCED_MAX: u64 = 3 * 16_384;
 pub(super) enum End {
     /// It was closed in good order.
     Closed,
-    /// It was not, or is open.
+    /// It was not closed cleanly, or is still open.
     Open,
-    /// Of version 1: nothing.
+    /// Version 1 of the file does not record it.
     Unknown,
 }
 

@@ -128,7 +128,7 @@ struct Files {
     latest: RwLock<Arc<Snapshot>>,
     /// In the order of [`Plane::tables`].
     keyspaces: Vec<Keyspace>,
-    /// Of each keyspace, how large its memtable grows.
+    /// The memtable size limit of each keyspace.
     memtable_bytes_max: Vec<u64>,
     memtables: Memtables,
     /// Held while a batch is applied: a snapshot taken meanwhile may show half of it.
@@ -157,7 +157,6 @@ impl Fjall {
         Self::open_for(Plane::Projection, directory, options)
     }
 
-    /// As [`Fjall::open`], for one of the planes.
     pub fn open_for(plane: Plane, directory: &Path, options: EngineOptions) -> Result<Self, EngineError> {
         let files = Reopenable::new(Files::open(directory, options, plane)?);
         Ok(Self { files, directory: directory.to_path_buf(), options, plane })
@@ -443,7 +442,7 @@ fn open_database(path: &Path, options: EngineOptions, plane: Plane) -> Result<(D
     Ok((database, keyspaces))
 }
 
-/// Of each keyspace the memtable that takes the writes.
+/// The memtable that takes the writes, for each keyspace.
 fn active_memtables(keyspaces: &[Keyspace]) -> impl Iterator<Item = Memtable> {
     keyspaces.iter().map(|keyspace| keyspace.tree.active_memtable() as Memtable)
 }

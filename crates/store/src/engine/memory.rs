@@ -30,7 +30,6 @@ struct State {
     /// Bytes of all keys and values.
     bytes: u64,
     disk: Disk,
-    /// What the next sync does.
     next_sync: NextSync,
     /// Whether a commit or a sync failed since the last crash.
     failed: bool,
@@ -54,7 +53,6 @@ enum NextSync {
 }
 
 impl Memory {
-    /// An empty engine.
     pub fn new() -> Self {
         Self::default()
     }
@@ -191,7 +189,7 @@ impl Engine for Memory {
 }
 
 impl State {
-    /// Sets or removes a key; its value before.
+    /// Sets or removes a key, and returns its previous value.
     fn set(&mut self, table: Table, key: Vec<u8>, value: Option<Vec<u8>>) -> Option<Vec<u8>> {
         let key_bytes = key.len();
         let added = value.as_ref().map_or(0, |value| key_bytes + value.len());

@@ -56,7 +56,6 @@ pub struct Redb {
     plane: Plane,
 }
 
-/// An open database.
 struct Files {
     plane: Plane,
     /// The state after the latest commit. Declared before the database, to be dropped before it.
@@ -98,7 +97,6 @@ impl Redb {
         Self::open_for(Plane::Projection, directory, options)
     }
 
-    /// As [`Redb::open`], for one of the planes.
     pub fn open_for(plane: Plane, directory: &Path, options: EngineOptions) -> Result<Self, EngineError> {
         create_directory(directory)?;
         Self::at(Backing::Directory(directory.to_path_buf()), options, plane)
@@ -110,7 +108,6 @@ impl Redb {
         Self::over_for(Plane::Projection, pages, options)
     }
 
-    /// As [`Redb::over`], for one of the planes.
     pub fn over_for(
         plane: Plane,
         pages: impl StorageBackend + Clone,

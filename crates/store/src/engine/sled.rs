@@ -53,7 +53,6 @@ pub struct Sled {
     options: EngineOptions,
 }
 
-/// An open database.
 struct Files {
     database: ::sled::Db,
     /// sled's log, on a descriptor of our own that has been open since before the first write, so that a sync of it

@@ -43,7 +43,6 @@ impl Ledger {
         }
     }
 
-    /// A revision of a directive.
     pub fn revision(
         &self,
         tenant: &TenantId,

@@ -83,7 +83,6 @@ impl LedgerDisk {
         (Self { jobs, ahead, ledger, log_kept: Self::LOG_KEPT, free_bytes }, work)
     }
 
-    /// Sets how many entries the log keeps.
     #[must_use]
     pub const fn keeping(mut self, log_kept: u64) -> Self {
         self.log_kept = log_kept;
@@ -95,12 +94,10 @@ impl LedgerDisk {
         has_room(&self.free_bytes)
     }
 
-    /// How many entries of the log are kept.
     pub const fn log_kept(&self) -> u64 {
         self.log_kept
     }
 
-    /// Reads the copy.
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
     }
@@ -173,7 +170,7 @@ pub struct LedgerWork {
     /// `None` after a failure.
     open: Option<Open>,
     queue: mpsc::Receiver<Job>,
-    /// Those that wait for the next sync.
+    /// The requests that wait for the next sync.
     unanswered: Vec<Done>,
     free_bytes: FreeBytes,
 }

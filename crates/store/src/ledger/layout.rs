@@ -17,7 +17,6 @@ use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
 use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
 use plimsoll_domain::ledger::{CommandId, Digest, Key, Sequence};
 
-/// The number of the format.
 pub(super) const FORMAT: &[u8] = b"format";
 /// The ledger and the seat of this copy.
 pub(super) const SEAT: &[u8] = b"seat";
@@ -33,7 +32,7 @@ pub(super) const AHEAD: &[u8] = b"ahead";
 
 /// The ledger that this one went on from.
 pub(super) const FORMER: &[u8] = b"former";
-/// There while all is taken away.
+/// Present while the copy is being cleared.
 pub(super) const CLEARING: &[u8] = b"clearing";
 
 const TALLY: u8 = 0;
@@ -84,7 +83,6 @@ fn key(tenant: &TenantId, parts: &[&[u8]]) -> Vec<u8> {
     key
 }
 
-/// The prefix of all keys of a tenant.
 pub(super) fn of_tenant(tenant: &TenantId) -> Vec<u8> {
     key(tenant, &[])
 }
@@ -244,7 +242,7 @@ pub(super) fn locations(tenant: &TenantId, queue: &QueueName, digits: &str) -> V
     key(tenant, &[&[LOCATION], queue.as_str().as_bytes(), &[0], digits.as_bytes()])
 }
 
-/// Whose key of the state this is.
+/// The tenant that a key of the state belongs to.
 pub(super) fn tenant_of(key: &[u8]) -> Option<TenantId> {
     let end = key.iter().position(|byte| *byte == 0)?;
     TenantId::parse(std::str::from_utf8(&key[..end]).ok()?).ok()

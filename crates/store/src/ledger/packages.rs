@@ -16,10 +16,8 @@ use crate::engine::{Direction, KeyRange, Table};
 /// How many entries of lists one page looks at, at most. A page may have fewer packages than wanted, and others after it.
 const LOOKS_MAX: usize = 10_000;
 
-/// How many rows of blobs are read at once.
 const BLOBS_AT_ONCE: usize = 500;
 
-/// How many files are read at once.
 const FILES_AT_ONCE: usize = 500;
 
 /// How many events are read at once, and about how many bytes of them.
@@ -55,7 +53,6 @@ impl Ledger {
         }
     }
 
-    /// The record of a deleted package.
     pub fn deleted_package(&self, tenant: &TenantId, id: PackageId) -> Result<Option<DeletedPackage>, LedgerError> {
         match self.tenant(tenant).row(&Key::DeletedPackage(id))? {
             Some(Row::DeletedPackage(deleted)) => Ok(Some(deleted)),
@@ -95,7 +92,6 @@ impl Ledger {
         Ok(packages)
     }
 
-    /// A tenant's storage use.
     pub fn stored(&self, tenant: &TenantId) -> Result<Stored, LedgerError> {
         match self.tenant(tenant).row(&Key::Stored)? {
             Some(Row::Stored(stored)) => Ok(stored),
@@ -179,7 +175,7 @@ impl Ledger {
         Ok(blobs.collect::<Result<Vec<_>, LedgerError>>()?.into_iter().flatten().collect())
     }
 
-    /// The same, by the other hash.
+    /// A blob that the tenant refers to, by its SHA-256.
     pub fn blob_by_sha256(&self, tenant: &TenantId, sha256: &Sha256) -> Result<Option<Blob>, LedgerError> {
         match self.tenant(tenant).row(&Key::BlobBySha256(*sha256))? {
             Some(Row::BlobBySha256(_, digest)) => self.blob(tenant, &digest),

@@ -20,7 +20,7 @@ use crate::engine::{Direction, Engine, KeyRange, Table};
 #[derive(Clone)]
 pub struct Ledger {
     engine: Arc<dyn Engine>,
-    /// Those that its writer makes.
+    /// The row changes that its writer makes.
     pub(super) changes: Arc<RowChanges>,
 }
 
@@ -30,12 +30,10 @@ impl fmt::Debug for Ledger {
     }
 }
 
-/// Where the log begins and ends.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LogEnds {
     /// The last entry that was taken out at the front.
     pub purged: Option<LogPlace>,
-    /// The last entry.
     pub last: Option<LogPlace>,
 }
 
@@ -89,7 +87,6 @@ impl Ledger {
         self.meta(layout::BALLOT, decode_ballot)
     }
 
-    /// How far the log is applied.
     pub fn applied(&self) -> Result<StoredApplied, LedgerError> {
         Ok(self.meta(layout::APPLIED, decode_applied)?.unwrap_or_default())
     }
@@ -103,7 +100,6 @@ impl Ledger {
         Ok(last.max(self.meta(layout::AHEAD, v1::decode_number)?.unwrap_or_default()))
     }
 
-    /// Where the log begins and ends.
     pub fn log_ends(&self) -> Result<LogEnds, LedgerError> {
         let purged = self.meta(layout::PURGED, decode_log_place)?;
         let last = self.engine.scan(Table::LedgerLog, KeyRange::prefix(&[]), Direction::Backward).next().transpose()?;

@@ -8,7 +8,6 @@ use super::reading::Ledger;
 use super::{LedgerError, layout};
 use crate::engine::Table;
 
-/// The stored rows of one tenant.
 #[derive(Debug, Clone)]
 pub struct TenantState {
     ledger: Ledger,

@@ -12,7 +12,6 @@ use super::{Ledger, LedgerError, LedgerWriter, layout};
 /// How many events are read at once, and about how many bytes of them.
 const PAGE: (usize, usize) = (1_000, 1 << 20);
 
-/// The result of replaying a ledger's events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Verified {
     /// How many there are.

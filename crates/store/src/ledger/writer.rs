@@ -43,12 +43,10 @@ impl LedgerWriter {
         Ok(writer)
     }
 
-    /// Reads what this one writes.
     pub const fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// How far the log is applied.
     pub const fn applied(&self) -> &StoredApplied {
         &self.applied
     }
@@ -78,7 +76,6 @@ impl LedgerWriter {
         self.sync()
     }
 
-    /// Notes a ballot.
     pub fn vote(&mut self, ballot: &Ballot) -> Result<(), LedgerError> {
         let mut batch = Batch::default();
         batch.put(Table::LedgerMeta, layout::BALLOT.to_vec(), encode_ballot(ballot));
@@ -92,7 +89,6 @@ impl LedgerWriter {
         self.commit(batch)
     }
 
-    /// Adds entries at the end of the log.
     pub fn append(&mut self, entries: &[LogEntry]) -> Result<(), LedgerError> {
         let mut batch = Batch::default();
         for entry in entries {

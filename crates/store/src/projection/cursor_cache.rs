@@ -22,11 +22,9 @@ pub struct Cursor {
     pub artifact: ArtifactId,
     /// Names its state.
     pub token: Token,
-    /// The token's text.
     pub text: Box<str>,
 }
 
-/// What the cache keeps of an artifact.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CursorEntry {
     token: Token,
@@ -48,7 +46,6 @@ impl CursorEntry {
 /// Entries by key of [`crate::projection::layout::head`].
 pub(crate) type Cursors = Cache<Vec<u8>, CursorEntry, EntryBytes, Hasher>;
 
-/// Weighs an entry by what it occupies.
 #[derive(Debug, Clone)]
 pub(crate) struct EntryBytes;
 
@@ -58,7 +55,6 @@ impl Weighter<Vec<u8>, CursorEntry> for EntryBytes {
     }
 }
 
-/// An empty cache with a capacity of `bytes`.
 pub(crate) fn cache(bytes: u64, hasher: Hasher) -> Cursors {
     let entries = usize::try_from(bytes / ENTRY_BYTES_USUAL).unwrap_or(usize::MAX);
     Cache::with(entries, bytes, EntryBytes, hasher, DefaultLifecycle::default())

@@ -35,7 +35,7 @@ pub struct FactPage {
 pub struct Changes {
     /// The tenant's artifacts that changed, in the order of their latest changes, each with the position after it.
     pub artifacts: Vec<(ArtifactId, Position)>,
-    /// Where to go on.
+    /// The position to continue from.
     pub next: Position,
 }
 

@@ -19,12 +19,10 @@ use crate::projection::{layout, packed_facts};
 const ROWS_MAX: usize = 1_024;
 
 impl Projections {
-    /// The horizon of the facts here.
     pub fn horizon(&self) -> Horizon {
         *self.horizon.borrow()
     }
 
-    /// Tells when it is another one.
     pub fn watch_horizon(&self) -> watch::Receiver<Horizon> {
         self.horizon.subscribe()
     }

@@ -90,7 +90,7 @@ pub(crate) fn watermark(peer: NodeId) -> Vec<u8> {
 /// Meta: the prefix of all contents that lost to another under the same id.
 pub(crate) const REUSE_PREFIX: &[u8] = b"reuse/";
 
-/// The same for an artifact.
+/// The part of [`REUSE_PREFIX`] for one artifact.
 pub(crate) fn reuses(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     [REUSE_PREFIX, of_artifact(tenant, artifact).as_slice()].concat()
 }
@@ -149,7 +149,7 @@ pub(crate) fn head_artifact<'a>(tenant: &TenantId, key: &'a [u8]) -> Option<&'a 
     std::str::from_utf8(artifact).ok()
 }
 
-/// Whose projection a key of [`head`] is of.
+/// The tenant and the artifact of a key of [`head`].
 pub(crate) fn names_of_head(key: &[u8]) -> Option<(TenantId, ArtifactId)> {
     let (tenant, artifact) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some((TenantId::parse(tenant).ok()?, ArtifactId::parse(artifact).ok()?))

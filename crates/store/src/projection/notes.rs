@@ -12,7 +12,6 @@ use crate::projection::projections::Projections;
 pub const NOTE_BYTES_MAX: usize = 192 << 10;
 
 impl Projections {
-    /// The note with a name.
     pub fn note(&self, name: &str) -> Result<Option<Vec<u8>>, ReadError> {
         Ok(self.engine.get(Table::Meta, &layout::note(name))?)
     }

@@ -191,7 +191,7 @@ impl Projections {
         self.search(tenant, |_| true, status, after, limit).await
     }
 
-    /// The same, of the artifacts whose ids match.
+    /// A page of the summaries of the artifacts whose ids match.
     pub async fn search(
         &self,
         tenant: &TenantId,

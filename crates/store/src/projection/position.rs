@@ -17,7 +17,6 @@ pub struct Position {
     pub sequence: u64,
 }
 
-/// A text that is not a position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be a position as the change feed gives them: <node>-<incarnation>-<sequence>")]
 pub struct NotAPosition;

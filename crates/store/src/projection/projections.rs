@@ -96,7 +96,6 @@ impl Projections {
         self.identity
     }
 
-    /// The format of the data directory.
     pub const fn format(&self) -> Format {
         self.format
     }
@@ -106,12 +105,11 @@ impl Projections {
         *self.shared.progress().borrow()
     }
 
-    /// Tells each time the writer has come further.
+    /// Signals each time the writer makes progress.
     pub fn watch_progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress()
     }
 
-    /// Requests that wait for the writer.
     pub fn queue_length(&self) -> usize {
         QUEUE_REQUESTS_MAX - self.queue.capacity()
     }
@@ -330,7 +328,6 @@ impl Projections {
         Ok(here.artifact == *artifact)
     }
 
-    /// A tenant's usage.
     pub fn usage(&self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
         layout::read_meta(&*self.engine, &layout::usage(tenant), v1::decode_usage)
     }
@@ -415,7 +412,6 @@ impl Enqueued {
     }
 }
 
-/// What to do where the queue is full.
 #[derive(Clone, Copy)]
 pub(crate) enum WhenFull {
     Refuse,

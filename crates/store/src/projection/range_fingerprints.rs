@@ -40,12 +40,11 @@ pub(crate) enum FactChange {
     Removed { sequence: u64, key: FactKey, hash: FactHash },
 }
 
-/// When a checkpoint is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CheckpointWhen {
     /// When enough has changed since the one before.
     Due,
-    /// When anything has.
+    /// When anything has changed.
     Closing,
 }
 
@@ -77,7 +76,6 @@ struct State {
 }
 
 impl RangeFingerprints {
-    /// Loads the checkpoint.
     pub(crate) fn open(engine: &dyn Engine, sequence: u64, total: Fingerprint) -> Result<Self, ReadError> {
         let mut state = State::default();
         if let Some(checkpoint) = engine.get(Table::Meta, layout::LEAVES)? {
@@ -116,7 +114,6 @@ impl RangeFingerprints {
         !state.is_complete && !state.is_stuck
     }
 
-    /// Applies the changes of a commit.
     pub(crate) fn apply(&self, changes: Vec<FactChange>) {
         let mut state = self.lock();
         for change in changes {
@@ -154,7 +151,6 @@ impl RangeFingerprints {
         }
     }
 
-    /// Whether it is time for a checkpoint.
     pub(crate) fn is_due(&self, sequence: u64, when: CheckpointWhen) -> bool {
         let enough = match when {
             CheckpointWhen::Due => CHECKPOINT_FACTS,

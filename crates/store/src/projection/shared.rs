@@ -82,9 +82,9 @@ pub(crate) struct Shared {
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
-    /// The writer is at a group.
+    /// The time that the writer spends on groups.
     pub(crate) writing: Stopwatch,
-    /// The syncer is at some.
+    /// The time that the syncer spends on groups.
     pub(crate) syncing: Stopwatch,
 }
 

@@ -17,7 +17,7 @@ impl Default for Stopwatch {
     }
 }
 
-/// Something that goes on until this is dropped.
+/// A guard that keeps the stopwatch running until it is dropped.
 #[must_use]
 pub(crate) struct Running<'a>(&'a Stopwatch);
 

@@ -21,7 +21,6 @@ const SCHEMA: u8 = 6;
 /// Bytes that a node asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WantedBlob {
-    /// Whose they are.
     pub tenant: TenantId,
     pub digest: Digest,
 }
@@ -29,10 +28,9 @@ pub struct WantedBlob {
 /// Bytes that a node is to keep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OfferedBlob {
-    /// Whose they are.
     pub tenant: TenantId,
     pub digest: Digest,
-    /// How many come.
+    /// In bytes.
     pub size: u64,
 }
 
@@ -46,23 +44,19 @@ fn tenant_of(tenant: String) -> Result<TenantId, FrameError> {
     TenantId::parse(tenant).map_err(FrameError::text("tenant"))
 }
 
-/// Writes the question for bytes.
 pub fn encode_wanted_blob(wanted: &WantedBlob) -> Vec<u8> {
     encode(SCHEMA, &WantedV6(wanted.tenant.to_string(), *wanted.digest.bytes()))
 }
 
-/// Reads the question for bytes.
 pub fn decode_wanted_blob(frame: &[u8]) -> Result<WantedBlob, FrameError> {
     let WantedV6(tenant, digest) = decode(SCHEMA, frame)?;
     Ok(WantedBlob { tenant: tenant_of(tenant)?, digest: Digest::new(digest) })
 }
 
-/// Writes the header of a blob to store.
 pub fn encode_offered_blob(offered: &OfferedBlob) -> Vec<u8> {
     encode(SCHEMA, &OfferedV6(offered.tenant.to_string(), *offered.digest.bytes(), offered.size))
 }
 
-/// Reads the header of a blob to store.
 pub fn decode_offered_blob(frame: &[u8]) -> Result<OfferedBlob, FrameError> {
     let OfferedV6(tenant, digest, size) = decode(SCHEMA, frame)?;
     Ok(OfferedBlob { tenant: tenant_of(tenant)?, digest: Digest::new(digest), size })

@@ -26,7 +26,6 @@ pub use reconcile::*;
 /// The schema of the handshake, in every version of the protocol.
 const FIRST: u8 = 1;
 
-/// The versions of the protocol a node speaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Versions {
     pub oldest: u16,

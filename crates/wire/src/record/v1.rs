@@ -44,7 +44,6 @@ pub struct StoredIdentity {
     pub incarnation: u64,
 }
 
-/// A tenant's usage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredUsage {
     /// Facts, hidden ones included.
@@ -271,7 +270,6 @@ impl From<RefV1<'_>> for RefDraft {
     }
 }
 
-/// Writes a fact.
 pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     let body = match &fact.body {
         Body::Transition(transition) => BodyV1::Transition {
@@ -288,7 +286,6 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     )
 }
 
-/// Reads a fact.
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let FactV1 { tenant, first, last, body } = decode(SCHEMA, value)?;
     let body = match body {
@@ -317,53 +314,43 @@ pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), Record
     Ok((first.into(), last.into()))
 }
 
-/// Writes a projection.
 pub fn encode_head(projection: &Projection, sequence: u64) -> Vec<u8> {
     encode(SCHEMA, &HeadV1::of(projection, sequence))
 }
 
-/// Reads a projection.
 pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     decode::<HeadV1<'_>>(SCHEMA, value)?.try_into()
 }
 
-/// Writes a ref: its key and its state.
 pub fn encode_ref(key: &RefKey, state: &RefState) -> Vec<u8> {
     encode(SCHEMA, &RefRowV1::of(key, state))
 }
 
-/// Reads a ref: its key and its state.
 pub fn decode_ref(value: &[u8]) -> Result<(RefKey, RefState), RecordError> {
     decode::<RefRowV1<'_>>(SCHEMA, value)?.try_into()
 }
 
-/// Writes a data directory's identity.
 pub fn encode_identity(identity: StoredIdentity) -> Vec<u8> {
     encode(SCHEMA, &IdentityV1 { node: identity.node.number(), incarnation: identity.incarnation })
 }
 
-/// Reads a data directory's identity.
 pub fn decode_identity(value: &[u8]) -> Result<StoredIdentity, RecordError> {
     let identity: IdentityV1 = decode(SCHEMA, value)?;
     Ok(StoredIdentity { node: NodeId::new(identity.node), incarnation: identity.incarnation })
 }
 
-/// Writes a tenant's usage.
 pub fn encode_usage(usage: StoredUsage) -> Vec<u8> {
     encode(SCHEMA, &usage)
 }
 
-/// Reads a tenant's usage.
 pub fn decode_usage(value: &[u8]) -> Result<StoredUsage, RecordError> {
     decode(SCHEMA, value)
 }
 
-/// Writes the fingerprint of a set of facts.
 pub fn encode_fingerprint(fingerprint: Fingerprint) -> Vec<u8> {
     encode(SCHEMA, &FingerprintV1 { sum: fingerprint.sum, count: fingerprint.count })
 }
 
-/// Reads the fingerprint of a set of facts.
 pub fn decode_fingerprint(value: &[u8]) -> Result<Fingerprint, RecordError> {
     let FingerprintV1 { sum, count } = decode(SCHEMA, value)?;
     Ok(Fingerprint { sum, count })
@@ -384,23 +371,19 @@ pub fn decode_leaves(value: &[u8]) -> Result<Vec<(u8, Fingerprint)>, RecordError
     Ok(leaves.into_iter().map(of_leaf).collect())
 }
 
-/// Writes a removal.
 pub fn encode_removal(removal: StoredRemoval) -> Vec<u8> {
     encode(SCHEMA, &RemovalV1 { key: removal.key.bytes(), hash: removal.hash.get() })
 }
 
-/// Reads a removal.
 pub fn decode_removal(value: &[u8]) -> Result<StoredRemoval, RecordError> {
     let RemovalV1 { key, hash } = decode(SCHEMA, value)?;
     Ok(StoredRemoval { key: FactKey::new(key), hash: FactHash::new(hash) })
 }
 
-/// Writes a watermark.
 pub fn encode_watermark(watermark: StoredWatermark) -> Vec<u8> {
     encode(SCHEMA, &watermark)
 }
 
-/// Reads a watermark.
 pub fn decode_watermark(value: &[u8]) -> Result<StoredWatermark, RecordError> {
     decode(SCHEMA, value)
 }
@@ -410,7 +393,6 @@ pub fn encode_number(number: u64) -> Vec<u8> {
     encode(SCHEMA, &number)
 }
 
-/// Reads a bare number.
 pub fn decode_number(value: &[u8]) -> Result<u64, RecordError> {
     decode(SCHEMA, value)
 }

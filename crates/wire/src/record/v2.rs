@@ -20,7 +20,7 @@ const SCHEMA: u8 = 2;
 /// Where in the log a fact is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FactLocation {
-    /// The fact's own.
+    /// The sequence of the fact itself.
     pub sequence: u64,
     /// How many sequences before it its pack begins; at most `sequence`.
     pub offset: u16,
@@ -105,7 +105,6 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head.
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -159,7 +158,6 @@ fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordErr
     Ok(())
 }
 
-/// Writes a location.
 pub fn encode_location(location: FactLocation) -> Vec<u8> {
     encode(SCHEMA, &FactLocationV2(location.sequence, location.offset))
 }

@@ -38,9 +38,7 @@ pub(crate) enum Input {
     Met { node: NodeId, generation: u64 },
     /// Datagrams have arrived. If they came in a request, with its sender and the channel for the response.
     Received(Datagrams, Option<(NodeId, oneshot::Sender<Datagrams>)>),
-    /// A timer has fired.
     Due(Due),
-    /// This node leaves.
     Leave,
 }
 

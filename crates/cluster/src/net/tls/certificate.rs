@@ -13,10 +13,9 @@ use x509_parser::time::ASN1Time;
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 const NANOS_PER_DAY: i128 = 24 * 60 * 60 * NANOS_PER_SECOND as i128;
 
-/// What a certificate says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// Whose it is, say `CN=tokyo.example`.
+    /// For example `CN=tokyo.example`.
     pub subject: String,
     /// The hosts it is valid for, DNS names and IP addresses, in its order. None for a CA, as a rule.
     pub names: Vec<String>,
@@ -31,7 +30,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Reads a certificate's DER; `None` if it is none.
+    /// Parses DER; `None` if it is not a certificate.
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
         let (_, parsed) = X509Certificate::from_der(der).ok()?;
         let alternatives = parsed.subject_alternative_name().ok()?;
@@ -93,7 +92,6 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// Its name, for logs and programs.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Notice => "notice",

@@ -10,7 +10,6 @@ use super::certificate::{Certificate, Severity, warning_of};
 use super::files::{self, CA_FILE, NODE_FILE, NODE_KEY_FILE};
 use super::{Credentials, TlsError};
 
-/// What is in a TLS directory.
 #[derive(Debug)]
 pub struct Description {
     /// Its certificates: those of the CAs first, then the node's and what lies between.
@@ -22,13 +21,11 @@ pub struct Description {
 /// A certificate in a TLS directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Described {
-    /// The name of its file.
     pub file: &'static str,
-    /// What it says.
     pub certificate: Certificate,
     /// Whole days left, as [`Certificate::days_left`] counts them.
     pub days_left: i64,
-    /// What to make of them.
+    /// How urgent it is to replace the certificate.
     pub warning: Option<Severity>,
 }
 

@@ -19,23 +19,18 @@ pub enum TlsError {
     )]
     Read {
         path: PathBuf,
-        /// Why.
         source: io::Error,
     },
-    /// A file is longer than [`FILE_BYTES_MAX`](super::FILE_BYTES_MAX).
     #[error("{} is longer than 1 MiB: it is not a file of certificates", path.display())]
     TooLong { path: PathBuf },
-    /// A file is not PEM.
     #[error("{} is not PEM: {source}. Copy it again from where it was made", path.display())]
     Pem {
         path: PathBuf,
-        /// Where it breaks off.
         source: pem::Error,
     },
-    /// A file that should hold certificates holds none.
     #[error("{} holds no certificate: a section that begins with BEGIN CERTIFICATE is needed", path.display())]
     NoCertificate { path: PathBuf },
-    /// What a file gives as a certificate is none.
+    /// A PEM block is not a valid certificate.
     #[error("certificate {number} in {} cannot be read. Copy the file again from where it was made", path.display())]
     NotACertificate {
         path: PathBuf,
@@ -48,7 +43,7 @@ pub enum TlsError {
         path: PathBuf,
         /// Which of its certificates, counted from 1.
         number: usize,
-        /// Whose it is.
+        /// The subject of the certificate.
         subject: String,
     },
     /// The file of the key holds no key of a kind that is known.
@@ -63,19 +58,17 @@ pub enum TlsError {
         key.display(), certificate.display()
     )]
     KeyMismatch {
-        /// The file of the certificate.
         certificate: PathBuf,
-        /// The file of the key.
         key: PathBuf,
     },
-    /// The node's certificate is over.
+    /// The node's certificate has expired.
     #[error("the certificate in {} expired at {not_after}: make a new one with `plimsoll tls node`", path.display())]
     Expired {
         path: PathBuf,
         /// Its last moment.
         not_after: UnixNanos,
     },
-    /// The node's certificate has not begun.
+    /// The node's certificate is not valid yet.
     #[error("the certificate in {} is valid from {not_before} on: is this machine's clock right?", path.display())]
     NotYetValid {
         path: PathBuf,
@@ -91,9 +84,7 @@ pub enum TlsError {
          cluster's CA, or add that CA's certificate to the file", certificate.display(), authorities.display()
     )]
     ForeignCa {
-        /// The file of the certificate.
         certificate: PathBuf,
-        /// The file of the CAs.
         authorities: PathBuf,
     },
     /// The node's certificate is unfit in another way: say, it is not for both servers and clients.

@@ -31,7 +31,6 @@ const BACKDATED: Duration = Duration::from_hours(1);
 
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// A certificate and its key.
 pub struct Issued {
     pub certificate_pem: String,
     /// Its key, PKCS #8 as PEM, not encrypted: keep it where only its owner can read.
@@ -60,37 +59,30 @@ pub enum IssueError {
     /// Too few days or too many.
     #[error("a certificate is valid for 1 to 36500 days, not {days}")]
     Days {
-        /// How many were asked for.
         days: u32,
     },
-    /// No host is named.
     #[error("a node's certificate needs a host: the name or the address its peers reach it by")]
     NoHosts,
-    /// More than [`HOSTS_MAX`] hosts are named.
     #[error("a node's certificate has at most 64 hosts, not {count}")]
     TooManyHosts {
-        /// How many were asked for.
         count: usize,
     },
     /// A host is neither an IP address nor a DNS name.
     #[error("{host:?} is neither an IP address nor a DNS name: give it without port, brackets or wildcard")]
     Host { host: String },
-    /// The CA's certificate is no certificate.
     #[error("the CA's certificate cannot be read: one at least, as PEM, is needed")]
     CaCertificate,
-    /// The CA's key is no key.
     #[error("the CA's key cannot be read: an unencrypted key, PKCS #8 as PEM, is needed")]
     CaKey,
-    /// The key belongs to none of the certificates.
     #[error("the CA's key is the key of none of the CA's certificates: are both of the same CA?")]
     CaKeyMismatch,
     /// The certificate that the key belongs to may not sign others.
     #[error("the certificate of {subject} is not a CA's, so it cannot sign others")]
     NotACa {
-        /// Whose certificate it is.
+        /// The subject of the certificate.
         subject: String,
     },
-    /// The CA's certificate is over.
+    /// The CA's certificate has expired.
     #[error("the CA's certificate expired at {not_after}: make a new CA with `plimsoll tls ca`")]
     CaExpired {
         /// Its last moment.

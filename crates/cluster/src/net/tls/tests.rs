@@ -58,7 +58,6 @@ fn node_of(ca: &Issued, host: &str, days: u32, now: UnixNanos) -> Issued {
     issue::node(&ca.certificate_pem, &ca.key_pem, &[host.to_owned()], days, now).unwrap()
 }
 
-/// Puts the files of a node into a directory.
 fn write(directory: &Path, authorities: &[&Issued], node: &Issued) {
     let pem: String = authorities.iter().map(|ca| ca.certificate_pem.as_str()).collect();
     fs::write(directory.join(CA_FILE), pem).unwrap();

@@ -14,7 +14,6 @@ use crate::ledger::numbers::Expected;
 use crate::ledger::validation::CommitId;
 use crate::timestamp::UnixNanos;
 
-/// The most bytes of a directive's text.
 pub const GOAL_BYTES_MAX: usize = 1 << 20;
 
 /// A request to change a directive or a pull request.
@@ -25,7 +24,6 @@ pub enum Command {
     /// Changes some fields of a directive.
     Patch {
         id: DirectiveId,
-        /// The new content.
         patch: Patch,
         expected: Expected,
     },
@@ -45,9 +43,7 @@ pub struct Content {
     pub title: Option<Title>,
     /// The text, with lines that end in LF and no byte order mark.
     pub goal: Arc<str>,
-    /// The pull request that is raised for it.
     pub pull_request: Option<PullRequestUrl>,
-    /// The branch of the pull request.
     pub branch: Option<BranchName>,
 }
 
@@ -57,26 +53,20 @@ pub struct Patch {
     pub title: Option<Option<Title>>,
     /// The text, as in [`Content`].
     pub goal: Option<Arc<str>>,
-    /// The pull request that is raised for it.
     pub pull_request: Option<Option<PullRequestUrl>>,
-    /// The branch of the pull request.
     pub branch: Option<Option<BranchName>>,
 }
 
 /// A client's unvalidated input. Each field is absent, null, or a text.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WriteDraft {
-    /// See [`Title`].
     pub title: Option<Option<String>>,
     /// 1 byte to [`GOAL_BYTES_MAX`].
     pub goal: Option<Option<String>>,
-    /// See [`PullRequestUrl`].
     pub pr_url: Option<Option<String>>,
-    /// See [`BranchName`].
     pub pr_branch: Option<Option<String>>,
 }
 
-/// A field breaks its rule.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{field} {rule}")]
 pub struct Invalid {
@@ -84,7 +74,6 @@ pub struct Invalid {
     pub rule: Rule,
 }
 
-/// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
     #[error(transparent)]
@@ -95,7 +84,7 @@ pub enum Rule {
     /// There is no directive without a text.
     #[error("is missing")]
     Missing,
-    /// A branch alone says nothing.
+    /// A branch was given without a pull request.
     #[error("is of a pull request: pr_url is missing")]
     BranchAlone,
 }
@@ -165,7 +154,6 @@ impl Command {
         }
     }
 
-    /// See [`crate::ledger::CommandBody::digest`].
     pub(in crate::ledger) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll directives command 1");
         match self {

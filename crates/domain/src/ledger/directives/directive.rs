@@ -29,9 +29,7 @@ pub struct Directive {
     pub title: Option<Title>,
     /// The text, in Markdown.
     pub goal: Text,
-    /// The pull request that is raised for it.
     pub pull_request: Option<PullRequestUrl>,
-    /// The branch of the pull request.
     pub branch: Option<BranchName>,
     /// How often it was written.
     pub version: Version,
@@ -41,7 +39,6 @@ pub struct Directive {
     pub open: Vec<RevisionNumber>,
     /// The latest revision whose pull request was merged.
     pub latest_merged: Option<RevisionNumber>,
-    /// When it was written first.
     pub created_at: UnixNanos,
     /// The event that wrote it last.
     pub written_by: Sequence,
@@ -59,8 +56,6 @@ pub struct Revision {
     pub number: RevisionNumber,
     pub content: Text,
     pub pull_request: PullRequestUrl,
-    /// The branch of the pull request.
     pub branch: Option<BranchName>,
-    /// When it was frozen.
     pub frozen_at: UnixNanos,
 }

@@ -32,7 +32,6 @@ pub enum PullRequestState {
 }
 
 impl PullRequestState {
-    /// All of them.
     pub const ALL: [Self; 3] = [Self::Open, Self::Closed, Self::Merged];
 
     /// Its name in the API.
@@ -51,7 +50,6 @@ impl fmt::Display for PullRequestState {
     }
 }
 
-/// A text that names no state of pull requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be open, merged or closed")]
 pub struct NotAState;
@@ -118,7 +116,6 @@ pub enum News {
 }
 
 impl PullRequest {
-    /// Whether a directive has named it.
     pub const fn is_named(&self) -> bool {
         !self.revisions.is_empty()
     }

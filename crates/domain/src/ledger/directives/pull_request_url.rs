@@ -26,7 +26,7 @@ text_accessors!(PullRequestUrl);
 pub enum NotAPullRequest {
     #[error("must have at most {URL_BYTES_MAX} bytes, and has {0}")]
     TooLong(usize),
-    /// Not an address of the web.
+    /// Not an HTTP or HTTPS URL.
     #[error("must begin with https:// or http://, as https://github.com/acme/web/pull/7")]
     NotWeb,
     /// There is no host, or something that may be a password before it.
@@ -43,7 +43,6 @@ pub enum NotAPullRequest {
 }
 
 impl PullRequestUrl {
-    /// Reads an address.
     pub fn parse(text: &str) -> Result<Self, NotAPullRequest> {
         // Events are decoded by the same rules, and an undecodable event would stop every member. So the result must parse to itself.
         let url = Self::read(text)?;

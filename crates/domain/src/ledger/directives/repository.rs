@@ -16,7 +16,6 @@ impl RepositoryId {
     /// The greatest number: up to there JSON has all of them.
     pub const MAX: u64 = (1 << 53) - 1;
 
-    /// The one with this number, which was parsed before.
     pub const fn new(number: u64) -> Self {
         Self(number)
     }
@@ -36,7 +35,7 @@ impl RepositoryId {
 pub struct Repository {
     /// The scheme and host of the forge, as `https://github.com`.
     pub forge: Arc<str>,
-    /// Its number there.
+    /// Its number at the forge.
     pub id: RepositoryId,
     /// The addresses under which its pull requests were reported, as `https://github.com/acme/web`, in the order of their first reports.
     pub addresses: Vec<Arc<str>>,

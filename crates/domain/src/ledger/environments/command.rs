@@ -5,7 +5,6 @@ use crate::digester::Digester;
 use crate::ledger::numbers::Expected;
 use crate::ledger::packages::{PackageId, Subject};
 
-/// A request to change an environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     /// Records what runs there, and creates the environment if it is new.
@@ -22,7 +21,6 @@ pub enum Command {
     },
 }
 
-/// What was deployed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// A finalised package.
@@ -32,7 +30,6 @@ pub enum Target {
 }
 
 impl Command {
-    /// See [`crate::ledger::CommandBody::digest`].
     pub(in crate::ledger) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll environments command 1");
         let (Self::Deploy { name, expected, .. } | Self::Delete { name, expected }) = self;
@@ -48,7 +45,6 @@ impl Command {
         digester.finish_128()
     }
 
-    /// See [`crate::ledger::CommandBody::event_bytes`].
     pub(in crate::ledger) fn event_bytes(&self) -> usize {
         match self {
             // A subject, the name of a package, and ids.

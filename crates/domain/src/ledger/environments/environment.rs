@@ -40,9 +40,7 @@ pub struct Deployment {
     /// The subject of the package, or the commit as it was reported.
     pub subject: Subject,
     pub url: Option<EnvironmentUrl>,
-    /// The caller that reported it.
     pub deployed_by: Actor,
-    /// When it was recorded.
     pub deployed_at: UnixNanos,
 }
 

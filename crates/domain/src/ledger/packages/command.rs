@@ -16,10 +16,8 @@ use crate::id::TextRule;
 use crate::ledger::numbers::{Sequence, Version};
 use crate::timestamp::UnixNanos;
 
-/// A request to change a package or an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
-    /// Makes a package.
     Create {
         /// A new, unused id.
         id: PackageId,
@@ -43,7 +41,6 @@ pub enum Command {
         version: Version,
         manifest: Manifest,
     },
-    /// Changes how long a package is kept.
     ChangeRetention { package: PackageId, change: Retention },
     /// Deletes a package, regardless of its expiry time.
     Delete(PackageId),
@@ -53,7 +50,6 @@ pub enum Command {
         /// Where they are; none where the package has none any more. At most [`super::DROPPED_AT_ONCE`].
         paths: BTreeSet<RelativePath>,
     },
-    /// Concerns an upload.
     Upload(UploadCommand),
 }
 
@@ -69,17 +65,14 @@ pub struct Content {
     /// The subject, such as a commit.
     pub subject: Subject,
     pub retention_class: RetentionClass,
-    /// Free-form metadata.
     pub metadata: Texts,
 }
 
-/// A file that is to be in a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewFile {
     pub path: RelativePath,
     /// The type of its bytes.
     pub media_type: MediaType,
-    /// Whether the file is executable.
     pub is_executable: bool,
     pub blob: Blob,
 }
@@ -87,19 +80,13 @@ pub struct NewFile {
 /// A client's unvalidated input for a new package.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CreateDraft {
-    /// See [`PackageName`].
     pub name: Option<String>,
-    /// See [`Producer`].
     pub producer: Option<String>,
-    /// See [`Subject`].
     pub subject: Option<String>,
-    /// See [`RetentionClass`].
     pub retention_class: Option<String>,
-    /// See [`Texts`].
     pub metadata: Option<BTreeMap<String, String>>,
 }
 
-/// A field breaks its rule.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{field} {rule}")]
 pub struct Invalid {
@@ -107,7 +94,6 @@ pub struct Invalid {
     pub rule: Rule,
 }
 
-/// A rule of one field.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Rule {
     #[error(transparent)]
@@ -120,7 +106,6 @@ pub enum Rule {
     /// A rule of media types.
     #[error(transparent)]
     MediaType(#[from] NotAMediaType),
-    /// It has to be there.
     #[error("is missing")]
     Missing,
 }

@@ -16,7 +16,6 @@ use crate::timestamp::UnixNanos;
 /// Since when the files of a deleted package may go: before any time that a clock shows.
 const AT_ONCE: UnixNanos = UnixNanos::new(0);
 
-/// Judges whether a package is deleted.
 pub(super) fn judge<State: Rows>(
     state: &State,
     id: PackageId,
@@ -39,7 +38,6 @@ pub(super) fn judge<State: Rows>(
     })
 }
 
-/// The row changes for deleting a package.
 pub(super) fn fold(package: &Package, event: &event::Event, deleted: &DeletedPackage) -> Vec<Change> {
     let listed = if package.is_expired() { Vec::new() } else { Facet::of(package) };
     let unlisted = listed.into_iter().map(|facet| Change::Remove(Key::Listed(facet, package.created_by)));

@@ -40,7 +40,6 @@ pub(super) fn judge<State: Rows>(
     })))
 }
 
-/// The row changes for dropping files.
 pub(super) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,

@@ -10,7 +10,6 @@ use crate::ledger::text::Digest;
 pub struct Facet(u128);
 
 impl Facet {
-    /// The one with this digest.
     pub const fn new(digest: u128) -> Self {
         Self(digest)
     }
@@ -27,12 +26,10 @@ impl Facet {
         Self(digester.finish_128())
     }
 
-    /// All packages.
     pub fn all() -> Self {
         Self::named("all", &[])
     }
 
-    /// Those that are called so.
     pub fn name(name: &PackageName) -> Self {
         Self::named("name", &[name.as_str()])
     }
@@ -41,32 +38,29 @@ impl Facet {
         Self::named("producer", &[producer.as_str()])
     }
 
-    /// Those about a subject.
     pub fn subject(subject: &Subject) -> Self {
         Self::named("subject", &[subject.as_str()])
     }
 
-    /// Those that are kept equally long.
+    /// The packages of one retention class.
     pub fn retention_class(class: &RetentionClass) -> Self {
         Self::named("retention_class", &[class.as_str()])
     }
 
-    /// Those that are finalised, or those that are not.
+    /// The packages that are finalised, or those that are not.
     pub fn status(is_finalized: bool) -> Self {
         Self::named("status", &[if is_finalized { "finalized" } else { "open" }])
     }
 
-    /// Those with this manifest.
     pub fn manifest(digest: &Digest) -> Self {
         Self::named("manifest", &[&digest.to_string()])
     }
 
-    /// Those that had this manifest, and were deleted.
+    /// The packages that had this manifest, and were deleted.
     pub fn deleted_manifest(digest: &Digest) -> Self {
         Self::named("deleted manifest", &[&digest.to_string()])
     }
 
-    /// Those whose metadata has this entry.
     pub fn metadata(name: &str, text: &str) -> Self {
         Self::named("metadata", &[name, text])
     }

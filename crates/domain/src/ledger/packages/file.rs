@@ -14,7 +14,6 @@ hash_newtype! {
     Sha256, "", NotASha256
 }
 
-/// A text that is no SHA-256 hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be 64 lower-case hex digits")]
 pub struct NotASha256;
@@ -25,7 +24,7 @@ pub struct Blob {
     pub digest: Digest,
     /// Their other hash.
     pub sha256: Sha256,
-    /// How many there are.
+    /// In bytes.
     pub size: u64,
 }
 
@@ -33,18 +32,15 @@ pub struct Blob {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct File {
     pub package: PackageId,
-    /// Where it is there.
+    /// The path within the package.
     pub path: RelativePath,
-    /// The same, as it is compared.
+    /// The path in the form in which paths are compared.
     pub compared_path: ComparedPath,
-    /// The type of its bytes.
     pub media_type: MediaType,
-    /// Whether the file is executable.
     pub is_executable: bool,
     pub blob: Blob,
-    /// The event that brought it.
+    /// The event that added the file.
     pub ingested_by: Sequence,
-    /// The time of that event.
     pub ingested_at: UnixNanos,
 }
 

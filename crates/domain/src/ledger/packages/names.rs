@@ -81,13 +81,11 @@ pub struct MediaType(Arc<str>);
 
 text_accessors!(MediaType);
 
-/// A text that is no media type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be a media type, as text/plain, of at most {} bytes", MediaType::BYTES_MAX)]
 pub struct NotAMediaType;
 
 impl MediaType {
-    /// The most bytes it may have.
     pub const BYTES_MAX: usize = 255;
 
     /// Parses it. Type and subtype are kept in small letters.
@@ -114,19 +112,15 @@ pub struct Texts(Arc<BTreeMap<Arc<str>, Arc<str>>>);
 /// A rule that texts by name break.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum TextsRule {
-    /// There are too many.
     #[error("must have at most {} entries, and has {}", Texts::ENTRIES_MAX, .0)]
     Entries(usize),
     /// They are too long, taken together.
     #[error("must have at most {} bytes in all, and has {}", Texts::BYTES_MAX, .0)]
     Bytes(usize),
-    /// A name breaks its rule.
     #[error("has an entry whose name {0}")]
     Name(TextRule),
-    /// A text breaks its rule.
     #[error("has an entry {name:?} whose text {rule}")]
     Text {
-        /// The name of the entry.
         name: String,
         rule: TextRule,
     },
@@ -142,13 +136,11 @@ fn check_lines(text: &str) -> Result<(), TextRule> {
 }
 
 impl Texts {
-    /// The most entries.
     pub const ENTRIES_MAX: usize = 64;
 
     /// The most bytes of names and texts, taken together.
     pub const BYTES_MAX: usize = 16 << 10;
 
-    /// The most bytes of a name.
     pub const NAME_BYTES_MAX: usize = 128;
 
     /// Checks texts by name.
@@ -181,7 +173,6 @@ impl Texts {
         Ok(Self(Arc::new(texts.into_iter().map(|(name, text)| (name.into(), text.into())).collect())))
     }
 
-    /// Each name with its text.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, text)| (&**name, &**text))
     }
@@ -196,7 +187,6 @@ impl Texts {
         self.iter().map(|(name, text)| name.len() + text.len()).sum()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

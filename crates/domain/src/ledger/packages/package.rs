@@ -8,7 +8,6 @@ use crate::ledger::numbers::{Sequence, Version};
 use crate::ledger::text::Digest;
 use crate::timestamp::UnixNanos;
 
-/// The most files of a package.
 pub const PACKAGE_FILES_MAX: u64 = 1_000_000;
 
 /// The longest that a package waits for its expiry after its time is over: a wall clock that is ahead for less than that deletes nothing.
@@ -17,9 +16,8 @@ pub const EXPIRY_DELAY_MAX: Duration = Duration::from_secs(3_600);
 /// The canonical encoding of a package's contents: see `wire::manifest`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
-    /// The digest of the bytes.
     pub digest: Digest,
-    /// How many there are.
+    /// In bytes.
     pub size: u64,
     /// The bytes, if they are few. Others are made again from the files.
     pub whole: Option<Arc<[u8]>>,
@@ -46,15 +44,12 @@ pub struct Package {
     pub files_until: Option<UnixNanos>,
     /// The producer's metadata.
     pub metadata: Texts,
-    /// How many files it has.
     pub files: u64,
-    /// How many bytes they have.
+    /// The total size of its files.
     pub bytes: u64,
     /// How many events it has seen.
     pub version: Version,
-    /// The event that created it.
     pub created_by: Sequence,
-    /// The time of that event.
     pub created_at: UnixNanos,
     /// The latest event that changed it.
     pub changed_by: Sequence,
@@ -85,11 +80,10 @@ impl Package {
     }
 }
 
-/// The result of finalising a package.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finalized {
     pub manifest_digest: Digest,
-    /// How many bytes that has.
+    /// In bytes.
     pub manifest_size: u64,
     /// The provenance that the producer states.
     pub provenance: Texts,
@@ -97,12 +91,10 @@ pub struct Finalized {
     pub at: UnixNanos,
 }
 
-/// A change of how long a package is kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Retention {
     /// It is kept until later.
     Extended {
-        /// The new expiry time.
         expires_at: UnixNanos,
         reason: Reason,
     },
@@ -110,14 +102,13 @@ pub enum Retention {
     Held(Reason),
     /// The hold is released, and the expiry time applies again.
     Released,
-    /// Its time is over.
+    /// The package has expired.
     Expired {
-        /// Until when its files are kept all the same.
+        /// Its files are still kept until this time.
         files_until: UnixNanos,
     },
     /// It had expired, and is kept again.
     Restored {
-        /// The new expiry time.
         expires_at: UnixNanos,
         reason: Reason,
     },
@@ -131,8 +122,6 @@ pub struct DeletedPackage {
     pub name: PackageName,
     /// The digest of its manifest, if it was closed.
     pub manifest: Option<Digest>,
-    /// The event that deleted it.
     pub deleted_by: Sequence,
-    /// The time of that event.
     pub deleted_at: UnixNanos,
 }

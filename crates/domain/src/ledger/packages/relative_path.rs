@@ -14,7 +14,6 @@ pub struct RelativePath(Arc<str>);
 
 text_accessors!(RelativePath);
 
-/// A rule that a path breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PathRule {
     /// Too short or too long.
@@ -39,7 +38,6 @@ pub enum PathRule {
 }
 
 impl RelativePath {
-    /// The most bytes it may have.
     pub const BYTES_MAX: usize = 1_024;
 
     /// The most bytes of a part: no usual file system takes more.
@@ -91,7 +89,7 @@ pub struct ComparedPath(Arc<str>);
 text_accessors!(ComparedPath);
 
 impl ComparedPath {
-    /// The one with this text, which [`RelativePath::compared`] has made.
+    /// Wraps a text that [`RelativePath::compared`] has produced.
     pub fn new(text: impl Into<Arc<str>>) -> Self {
         Self(text.into())
     }

@@ -12,7 +12,6 @@ use crate::ledger::rows::{Change, Key, Row, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
-/// Judges the change of a package.
 pub(super) fn judge<State: Rows>(
     state: &State,
     package: &Package,
@@ -56,7 +55,6 @@ fn judge_present(package: &Package, wanted: &Retention, now: UnixNanos) -> Rulin
     Ruling::Event(EventBody::Packages(Event::RetentionChanged { package: package.id, change: wanted.clone() }))
 }
 
-/// The row changes for a change of retention.
 pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) -> Vec<Change> {
     let mut changed = package.clone();
     let (mut unlisted, mut listed) = (Vec::new(), Vec::new());

@@ -16,11 +16,11 @@ pub struct Upload {
     pub id: UploadId,
     /// How many bytes there will be, where the client has said so.
     pub length: Option<u64>,
-    /// How many have come.
+    /// The number of bytes received.
     pub offset: u64,
     /// How many of its parts are kept.
     pub parts: u64,
-    /// When it is given up, unless more comes before.
+    /// The expiry time, unless a part arrives first.
     pub expires_at: UnixNanos,
     /// When it has ended: then its parts are of no more use.
     pub ended_at: Option<UnixNanos>,
@@ -30,7 +30,6 @@ pub struct Upload {
     pub changed_by: Sequence,
 }
 
-/// A request to change an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadCommand {
     Begin {
@@ -47,7 +46,6 @@ pub enum UploadCommand {
         /// The offset of the part.
         offset: u64,
         blob: Blob,
-        /// The new expiry time.
         expires_at: UnixNanos,
         /// As that of a file: see [`super::Command::AddFile`].
         kept_since: Sequence,
@@ -59,18 +57,15 @@ pub enum UploadCommand {
         /// Until this time, a retry still finds the upload.
         expires_at: UnixNanos,
     },
-    /// Drops obsolete parts, and finally the upload.
     DropParts {
         upload: UploadId,
-        /// Where they begin; at most [`super::DROPPED_AT_ONCE`].
+        /// The offsets of the parts; at most [`super::DROPPED_AT_ONCE`].
         parts: Vec<u64>,
     },
 }
 
-/// A change to an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadEvent {
-    /// It was begun.
     Begun {
         id: UploadId,
         /// How many bytes there will be, if that is known.
@@ -84,10 +79,8 @@ pub enum UploadEvent {
         /// The offset of the part.
         offset: u64,
         blob: Blob,
-        /// The new expiry time.
         expires_at: UnixNanos,
     },
-    /// It was ended.
     Ended {
         upload: UploadId,
         /// The resulting file, or `None` if the upload was aborted.
@@ -98,7 +91,7 @@ pub enum UploadEvent {
     /// Parts were dropped. The upload itself is removed if it has none left and has expired.
     PartsDropped {
         upload: UploadId,
-        /// Where they began.
+        /// The offsets of the parts.
         parts: Vec<u64>,
         /// The blobs that have lost their last reference.
         bytes: Vec<Digest>,
@@ -106,7 +99,7 @@ pub enum UploadEvent {
 }
 
 impl Upload {
-    /// Whether more can come.
+    /// Whether the upload accepts more parts.
     pub fn is_open(&self, now: UnixNanos) -> bool {
         self.ended_at.is_none() && self.expires_at > now
     }
@@ -124,7 +117,7 @@ impl Upload {
 }
 
 impl UploadCommand {
-    /// How many parts go.
+    /// The number of parts that the command drops.
     pub(super) const fn dropped(&self) -> usize {
         match self {
             Self::DropParts { parts, .. } => parts.len(),
@@ -132,7 +125,6 @@ impl UploadCommand {
         }
     }
 
-    /// As [`super::Command::digest`].
     pub(super) fn add_to(&self, digester: &mut Digester) {
         match self {
             Self::Begin { id: _, length, expires_at: _ } => {

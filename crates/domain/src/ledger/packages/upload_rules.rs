@@ -65,7 +65,6 @@ pub(super) fn judge<State: Rows>(state: &State, command: &UploadCommand, times: 
     }
 }
 
-/// The row changes of an event.
 pub(super) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,

@@ -20,14 +20,11 @@ pub struct Attempt {
     pub run: Option<Run>,
     /// When the build was first reported to be running.
     pub started_at: Option<UnixNanos>,
-    /// When it ended.
     pub ended_at: Option<UnixNanos>,
-    /// How it ended.
     pub end: Option<AttemptEnd>,
 }
 
 impl Attempt {
-    /// How it ended.
     pub fn outcome(&self) -> Option<AttemptOutcome> {
         self.end.as_ref().map(|end| end.outcome)
     }
@@ -44,7 +41,6 @@ pub struct Run {
 /// The report that ends an attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AttemptEnd {
-    /// How it ended.
     pub outcome: AttemptOutcome,
     /// The cause, such as an exit code.
     pub detail: Label,
@@ -53,13 +49,11 @@ pub struct AttemptEnd {
 }
 
 impl AttemptEnd {
-    /// An end without a log.
     pub fn new(outcome: AttemptOutcome, detail: &str) -> Self {
         Self { outcome, detail: Label::new(detail), log: None }
     }
 }
 
-/// How an attempt ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttemptOutcome {
     /// The build ran and succeeded.
@@ -79,7 +73,6 @@ pub enum AttemptOutcome {
 }
 
 impl AttemptOutcome {
-    /// All outcomes.
     pub const ALL: [Self; 7] =
         [Self::Succeeded, Self::Failed, Self::TimedOut, Self::Cancelled, Self::NotStarted, Self::Lost, Self::Returned];
 
@@ -96,7 +89,6 @@ impl AttemptOutcome {
         }
     }
 
-    /// The outcome with this name.
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|outcome| outcome.name() == name)
     }

@@ -11,14 +11,12 @@ use crate::ledger::text::Digest;
 /// The usual size of a queue with two requests in an event.
 const EVENT_BYTES_USUAL: usize = 2 << 10;
 
-/// A request to change a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
     pub queue: QueueName,
     pub action: Action,
 }
 
-/// A change to a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Creates the queue, or changes its number of slots.
@@ -53,7 +51,6 @@ pub enum Action {
     /// Records where an attempt is built, or that it has started.
     Progress {
         attempt: AttemptId,
-        /// The build at a CI system.
         run: Option<Run>,
         /// Whether the build runs.
         has_started: bool,
@@ -61,7 +58,6 @@ pub enum Action {
     /// Ends an attempt.
     Finish {
         attempt: AttemptId,
-        /// How it ended.
         end: AttemptEnd,
     },
     /// Records why the branch cannot be read, or that it can be read again.
@@ -70,7 +66,6 @@ pub enum Action {
     ReportPromotion(Promotion),
     /// Records that a webhook is done with the queue's events up to one.
     AdvanceWebhook {
-        /// The name of the webhook.
         webhook: Label,
         up_to: Sequence,
     },

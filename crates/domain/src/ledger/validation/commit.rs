@@ -9,11 +9,9 @@ pub const MERGED_COMMITS_MAX: usize = 1_000;
 /// A commit on the first-parent line of a branch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Commit {
-    /// Its object id.
     pub id: CommitId,
     /// The first line of its message.
     pub title: Label,
-    /// The name of its author.
     pub author: Label,
     /// The committer's date.
     pub committed_at: UnixNanos,
@@ -38,7 +36,6 @@ pub struct Location {
     pub is_merged: bool,
 }
 
-/// Whether a commit works.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Colour {
     /// A build succeeded.
@@ -48,7 +45,6 @@ pub enum Colour {
 }
 
 impl Colour {
-    /// Its name in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Green => "green",
@@ -68,10 +64,8 @@ impl Colour {
 /// The result of a request whose build ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Verdict {
-    /// Green or red.
     pub colour: Colour,
     pub request: RequestNumber,
-    /// When it was recorded.
     pub at: UnixNanos,
 }
 

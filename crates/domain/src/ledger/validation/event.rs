@@ -6,13 +6,11 @@ use super::queue::Queue;
 use super::request::Request;
 use crate::ledger::numbers::Sequence;
 
-/// A change to a queue, with all its consequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     pub name: QueueName,
     /// The queue's previous event, by which its history is read without the other events of its tenant. 0 for the first one.
     pub previous: Sequence,
-    /// The kind of change.
     pub cause: Cause,
     /// The queue afterwards.
     pub queue: Queue,
@@ -31,11 +29,9 @@ pub enum Cause {
     LineUpdated(LineUpdate),
     /// The head was ingested, and this is its request.
     Ingested(RequestNumber),
-    /// A runner has taken an attempt.
     AttemptTaken,
     /// A build was found at its CI system, or has started.
     AttemptProgressed,
-    /// An attempt has ended.
     AttemptFinished,
     /// Reading the branch has failed, or works again.
     SourceReported,

@@ -46,7 +46,6 @@ pub struct CommitId(Arc<str>);
 
 text_accessors!(CommitId);
 
-/// A text that does not name a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("must be a full commit id of 40 or 64 hex digits, or a URI that ends in /<commit id>")]
 pub struct NotACommit;
@@ -73,7 +72,6 @@ pub struct Label(Arc<str>);
 text_accessors!(Label);
 
 impl Label {
-    /// The maximum length in bytes.
     pub const BYTES_MAX: usize = 512;
 
     /// Cuts a text to [`Label::BYTES_MAX`], and replaces control characters with spaces.

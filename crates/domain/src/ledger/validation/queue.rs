@@ -8,13 +8,11 @@ use crate::planted::{self, Bug};
 /// How many first-parent commits of a branch are kept: the newest ones.
 pub const LINE_COMMITS_MAX: usize = 10_000;
 
-/// The most builds of one queue at a time.
 pub const SLOTS_MAX: u32 = 100;
 
 /// The most forced requests that wait for a slot. Of the others, at most one waits.
 pub const WAITING_MAX: usize = 100;
 
-/// The state of a queue.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Queue {
     /// How many requests may be processed at a time.
@@ -58,12 +56,10 @@ pub struct Line {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Promotion {
     pub commit: CommitId,
-    /// Why it failed.
     pub error: Option<Label>,
 }
 
 impl Queue {
-    /// The head of the branch.
     pub fn head(&self) -> Option<&CommitId> {
         self.line.as_ref().map(|line| &line.head)
     }

@@ -40,7 +40,7 @@ impl<State: Rows> QueueState<'_, State> {
         self.request(number)?.ok_or_else(|| self.tenant.damaged("a queue refers to a request that does not exist"))
     }
 
-    /// Several such requests.
+    /// Several requests that other rows refer to.
     pub fn known_requests(&self, numbers: &[RequestNumber]) -> Result<Vec<Request>, State::Error> {
         numbers.iter().map(|number| self.known_request(*number)).collect()
     }
@@ -50,7 +50,6 @@ impl<State: Rows> QueueState<'_, State> {
         read!(self, Commit(position))
     }
 
-    /// Where a commit has entered the branch.
     pub fn location(&self, commit: &CommitId) -> Result<Option<Location>, State::Error> {
         read!(self, Location(commit.clone()))
     }

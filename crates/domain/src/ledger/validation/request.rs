@@ -24,7 +24,6 @@ const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 pub struct Request {
     pub number: RequestNumber,
     pub commit: CommitId,
-    /// The title of the commit.
     pub title: Label,
     /// The previous request for the same commit.
     pub previous: Option<RequestNumber>,
@@ -37,7 +36,6 @@ pub struct Request {
     pub state_since: UnixNanos,
     /// The event that accepted it.
     pub accepted_by: Sequence,
-    /// The time of that event.
     pub accepted_at: UnixNanos,
     /// When it got its slot.
     pub admitted_at: Option<UnixNanos>,
@@ -59,18 +57,14 @@ pub enum RequestState {
     Processing,
     /// Another head came while it waited.
     Superseded,
-    /// The commit is green.
     Succeeded,
-    /// The commit is red.
     Failed,
-    /// Its build was cancelled.
     Cancelled,
     /// Too many attempts ended without a result.
     GivenUp,
 }
 
 impl RequestState {
-    /// All states.
     pub const ALL: [Self; 7] = [
         Self::Accepted,
         Self::Processing,
@@ -96,7 +90,6 @@ impl RequestState {
 }
 
 impl Request {
-    /// The attempt that has not ended.
     pub fn open_attempt(&self) -> Option<&Attempt> {
         self.attempts.last().filter(|attempt| attempt.end.is_none())
     }

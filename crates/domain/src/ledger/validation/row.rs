@@ -6,10 +6,8 @@ use super::queue::Queue;
 use super::request::Request;
 use crate::ledger::numbers::Sequence;
 
-/// The key of a row within its queue.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueKey {
-    /// The queue itself.
     Queue,
     Request(RequestNumber),
     Commit(LinePosition),
@@ -25,19 +23,12 @@ pub enum QueueKey {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QueueRow {
-    /// See [`QueueKey::Queue`].
     Queue(Queue),
-    /// See [`QueueKey::Request`].
     Request(Request),
-    /// See [`QueueKey::Commit`].
     Commit(LinePosition, Commit),
-    /// See [`QueueKey::Location`].
     Location(CommitId, Location),
-    /// See [`QueueKey::CommitRequests`].
     CommitRequests(CommitId, CommitRequests),
-    /// See [`QueueKey::Verdict`].
     Verdict(LineVerdict),
-    /// See [`QueueKey::Webhook`].
     Webhook(Label, Sequence),
 }
 

@@ -11,7 +11,6 @@ use super::request::{Request, RequestState};
 use crate::ledger::rows::Rows;
 use crate::timestamp::UnixNanos;
 
-/// The explanation for one commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Why {
     /// The reason, for programs.
@@ -39,11 +38,9 @@ pub enum Reason {
     WaitingForRunner,
     /// An attempt is open.
     Building,
-    /// Its build succeeded.
     Green,
     /// Its build failed twice.
     Failed,
-    /// Its build was cancelled.
     Cancelled,
     /// Too many attempts ended without a result.
     GivenUp,

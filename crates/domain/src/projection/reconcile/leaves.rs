@@ -13,7 +13,7 @@ use crate::projection::{FactHash, FactKey, Fingerprint};
 pub struct Leaves(Box<[Fingerprint]>);
 
 impl Default for Leaves {
-    /// Those of no facts.
+    /// The leaves of an empty set of facts.
     fn default() -> Self {
         Self(vec![Fingerprint::default(); Range::LEAVES].into())
     }
@@ -26,7 +26,6 @@ impl fmt::Debug for Leaves {
 }
 
 impl Leaves {
-    /// The fingerprint of the facts of a range.
     pub fn fingerprint(&self, range: Range) -> Fingerprint {
         self.0[range.leaves()].iter().copied().fold(Fingerprint::default(), Fingerprint::and)
     }
@@ -36,7 +35,6 @@ impl Leaves {
         *leaf = leaf.and(Fingerprint { sum: hash.get(), count: 1 });
     }
 
-    /// Takes a fact out.
     pub fn remove(&mut self, key: FactKey, hash: FactHash) {
         let leaf = self.leaf_mut(key);
         *leaf = leaf.and(Fingerprint { sum: hash.get().wrapping_neg(), count: u64::MAX });

@@ -13,7 +13,6 @@ pub struct Range {
 }
 
 impl Range {
-    /// All keys.
     pub const WHOLE: Self = Self { depth: 0, index: 0 };
 
     /// How many nibbles the keys of a leaf share: a leaf has no children.
@@ -22,7 +21,6 @@ impl Range {
     /// Into how many ranges a range is split.
     pub const CHILDREN: usize = 16;
 
-    /// How many leaves there are.
     pub const LEAVES: usize = 1 << (4 * Self::DEPTH_MAX);
 
     /// The range of the keys that begin with the `depth` nibbles of `index`; `None` where there is none.
@@ -53,17 +51,14 @@ impl Range {
         (self.depth < Self::DEPTH_MAX).then(|| nibbles.map(child))
     }
 
-    /// Whether a key is in it.
     pub fn contains(self, key: FactKey) -> bool {
         self.leaves().contains(&usize::from(Self::leaf_of(key).index))
     }
 
-    /// Its smallest key.
     pub fn first_key(self) -> FactKey {
         self.edge(self.leaves().start, 0)
     }
 
-    /// Its greatest key.
     pub fn last_key(self) -> FactKey {
         self.edge(self.leaves().end - 1, u8::MAX)
     }

@@ -74,7 +74,6 @@ impl Summary for Replica {
     }
 }
 
-/// The cost of a run.
 #[derive(Debug, Default)]
 struct Cost {
     questions: usize,
@@ -207,7 +206,6 @@ proptest! {
     }
 }
 
-/// How to answer wrongly.
 #[derive(Debug, Clone)]
 enum Lie {
     /// With other fingerprints, however often it is asked.

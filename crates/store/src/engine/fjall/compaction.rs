@@ -63,7 +63,7 @@ impl Compactor {
         Ok(compactor)
     }
 
-    /// There is or will be another table.
+    /// Signals that there is, or will be, another table.
     pub(super) fn wake(&self) {
         match self.wake.as_ref().map(|wake| wake.try_send(())) {
             // It is awake; or it has failed, which is reported elsewhere.
@@ -71,7 +71,7 @@ impl Compactor {
         }
     }
 
-    /// Why it does nothing any more, once.
+    /// The error that stopped the compactor. It is returned once.
     pub(super) fn failure(&self) -> Option<EngineError> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner).take()
     }

@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    /// Tells the thread that frees it.
+    /// Reports which thread drops it.
     struct Probe(u8, Sender<(u8, Option<String>)>);
 
     impl Drop for Probe {

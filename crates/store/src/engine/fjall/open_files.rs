@@ -15,7 +15,7 @@ pub(super) fn obsolete_max() -> usize {
     total_max() / 8
 }
 
-/// The part of fjall's cache.
+/// The share of open files that fjall's cache may use.
 pub(super) fn cached_max() -> usize {
     total_max() - obsolete_max()
 }

@@ -11,7 +11,6 @@ use super::*;
 /// Some seconds of work, on the slowest machine.
 const WORK_MAX: Duration = Duration::from_secs(300);
 
-/// A temporary folder, and an empty engine in it.
 pub(super) fn open() -> (TempDir, Fjall) {
     let folder = tempfile::tempdir().unwrap();
     let engine = Fjall::open(&folder.path().join("fjall"), EngineOptions { cache_bytes: 1 << 20 }).unwrap();
@@ -32,7 +31,6 @@ pub(super) fn wait_until(is_done: impl Fn() -> bool) {
     repeat_until(is_done, || thread::sleep(ROOM_PAUSE));
 }
 
-/// Commits and syncs one row.
 pub(super) fn write(engine: &Fjall, table: Table, value: &[u8]) {
     let mut batch = Batch::default();
     batch.put(table, b"key".to_vec(), value.to_vec());

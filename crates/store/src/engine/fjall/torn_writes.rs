@@ -94,7 +94,6 @@ impl<'a> Rest<'a> {
     }
 }
 
-/// Reads a whole batch.
 fn batch(rest: &mut Rest<'_>) -> Result<(), Broken> {
     rest.expect(&[BEGIN])?;
     let changes = rest.number(4)?;

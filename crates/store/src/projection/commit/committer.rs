@@ -92,12 +92,10 @@ impl Committer {
         })
     }
 
-    /// The time on the wall.
     pub(crate) fn now(&self) -> UnixNanos {
         (self.state.options.wall_clock)()
     }
 
-    /// Begins a group.
     pub(crate) fn group(&mut self, room: Room) -> Group<'_> {
         let now = self.now();
         let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
@@ -152,7 +150,6 @@ pub(crate) struct Group<'a> {
     pub(crate) now: UnixNanos,
 }
 
-/// A group that is decided.
 pub(crate) struct Decision {
     batch: Batch,
     changed: Changed,

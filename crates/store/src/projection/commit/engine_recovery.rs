@@ -53,7 +53,6 @@ impl Disk {
         Self { engine, write_lock: Mutex::default(), unsynced: Mutex::new(Unsynced { synced, ..Unsynced::default() }) }
     }
 
-    /// The engine, to read from.
     pub(crate) fn engine(&self) -> &dyn Engine {
         &*self.engine
     }

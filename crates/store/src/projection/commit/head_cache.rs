@@ -18,7 +18,6 @@ const ENTRY_BYTES_USUAL: u64 = 480;
 /// Records of heads by key of [`crate::projection::layout::head`].
 pub(crate) type Heads = Cache<Vec<u8>, Box<[u8]>, HeadBytes, Hasher>;
 
-/// Weighs an entry by what it occupies.
 #[derive(Debug, Clone)]
 pub(crate) struct HeadBytes;
 
@@ -28,7 +27,6 @@ impl Weighter<Vec<u8>, Box<[u8]>> for HeadBytes {
     }
 }
 
-/// An empty cache with a capacity of `bytes`.
 pub(crate) fn cache(bytes: u64, hasher: Hasher) -> Heads {
     let entries = usize::try_from(bytes / ENTRY_BYTES_USUAL).unwrap_or(usize::MAX);
     Cache::with(entries, bytes, HeadBytes, hasher, DefaultLifecycle::default())

@@ -20,7 +20,6 @@ pub struct Accepted {
     pub token: Token,
 }
 
-/// The outcome of one write.
 pub type Outcome = Result<Accepted, WriteError>;
 
 /// A transition to accept, and its precondition.
@@ -68,7 +67,6 @@ const RETIREMENT_WEIGHT: usize = 64;
 /// The most writes of one group: enough to make the sync's share of each small, few enough to bound the wait.
 pub(super) const GROUP_WRITES_MAX: usize = 1_024;
 
-/// Something to do.
 pub(crate) struct Request {
     pub(crate) work: Work,
     pub(crate) reply: oneshot::Sender<Vec<Outcome>>,
@@ -77,9 +75,7 @@ pub(crate) struct Request {
 }
 
 pub(crate) enum Work {
-    /// A tenant's transitions.
     Submit(TenantId, Vec<Post>, Option<Series>),
-    /// A tenant's artifact to retire.
     Retire(TenantId, ArtifactId, Expectation),
     /// Facts of a peer.
     Receive(Delivery),

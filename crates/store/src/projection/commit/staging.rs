@@ -50,7 +50,6 @@ pub(crate) struct Removal {
 }
 
 impl<'a> Staging<'a> {
-    /// An empty batch over `engine`.
     pub(crate) fn over(engine: &'a dyn Engine) -> Self {
         Self { engine, batch: Batch::default(), packing: Packing::default(), filter: None }
     }
@@ -80,7 +79,6 @@ impl<'a> Staging<'a> {
         }
     }
 
-    /// All rows that begin with `prefix`.
     pub(crate) fn scan(&self, table: Table, prefix: &[u8]) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, ReadError> {
         self.rows(table, prefix).collect()
     }

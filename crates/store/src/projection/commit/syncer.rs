@@ -58,7 +58,6 @@ pub(crate) struct Syncer {
     unpublished: Vec<(u64, Changed)>,
     /// The back-off when the cause of a failure is unknown.
     back_off: Duration,
-    /// When it was tried last.
     tried: Option<Instant>,
 }
 

@@ -4,7 +4,6 @@ use plimsoll_domain::ledger::{Digest, Refusal, Sequence, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-/// The outcome of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decided {
     /// This event answers it.
@@ -13,9 +12,7 @@ pub enum Decided {
         /// The index of the log from which on all of it is seen.
         index: u64,
     },
-    /// It cannot be carried out.
     Refused {
-        /// Why.
         refusal: Refusal,
         /// The index of the log that the refusal rests on.
         index: u64,

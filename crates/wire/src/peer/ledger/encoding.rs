@@ -160,7 +160,6 @@ fn tenant_of(tenant: String) -> Result<TenantId, FrameError> {
     TenantId::parse(tenant).map_err(FrameError::text("tenant"))
 }
 
-/// Writes a question.
 pub fn encode_question(question: &Question) -> Vec<u8> {
     let question = match question {
         Question::Standing => QuestionV6::Standing,
@@ -250,7 +249,6 @@ pub fn decode_question(frame: &[u8]) -> Result<Question, FrameError> {
     })
 }
 
-/// Writes an answer.
 pub fn encode_answer(answer: &Answer) -> Vec<u8> {
     let answer = match answer {
         Answer::Standing { seat, leader, former, last, applied, events, digest, fold_version } => AnswerV6::Standing {

@@ -16,10 +16,9 @@ pub enum Question {
     Standing,
     /// Will you be of this ledger? It is being formed, and the answer binds for a while.
     Accept(LedgerId),
-    /// Let me follow the log. For the leader.
+    /// Asks the leader to replicate its log to the asker.
     Join {
         ledger: LedgerId,
-        /// The seat of the asker.
         seat: SeatId,
     },
     /// A candidate asks for a vote.
@@ -48,26 +47,22 @@ pub enum Question {
         /// The state to catch up to.
         reached: Reached,
     },
-    /// Which events follow?
+    /// Asks for the next events of a tenant.
     Events {
         ledger: LedgerId,
-        /// Whose events.
         tenant: TenantId,
         /// The last one that is known.
         after: Sequence,
     },
-    /// Which long texts follow, by their digests?
+    /// Asks for the digests of the next long texts.
     Texts {
         ledger: LedgerId,
-        /// Whose texts.
         tenant: TenantId,
         /// The last one that was named.
         after: Option<Digest>,
     },
-    /// Asks for a long text.
     Text {
         ledger: LedgerId,
-        /// Whose text.
         tenant: TenantId,
         text: Digest,
     },
@@ -75,7 +70,7 @@ pub enum Question {
     Commands { ledger: LedgerId, commands: Vec<Command> },
     /// Up to where must a read have applied the log, to see all that was answered before now? For the leader.
     ReadFrom(LedgerId),
-    /// How far have the events of each tenant come?
+    /// Asks for the latest event number of each tenant.
     Tenants(LedgerId),
     /// A call about the lease on an attempt. For the leader.
     Lease(LedgerId, Mark, LeaseCall),
@@ -99,7 +94,7 @@ pub enum LeaseCall {
 pub struct Reached {
     pub place: LogPlace,
     pub seats: Seats,
-    /// Which entry said so.
+    /// The log entry that set the seats.
     pub seats_by: Option<LogPlace>,
     /// The number of the latest event of each tenant.
     pub tenants: Vec<(TenantId, Sequence)>,

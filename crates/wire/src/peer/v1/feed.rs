@@ -10,7 +10,7 @@ use super::{FIRST, ROSTER_MAX};
 /// Which facts of a feed are wanted, by the node that stamped them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
-    /// Those the node of the feed stamped itself.
+    /// The facts that the feed's node stamped itself.
     Own,
     /// All but those that only these nodes have stamped.
     AllBut(Vec<NodeId>),
@@ -75,13 +75,12 @@ pub struct Pulse {
 /// Two readings of NTP's four (RFC 5905, section 8): the others are the receiver's own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Echo {
-    /// When the other sent it, by its own clock.
+    /// When the peer sent it, by the peer's clock.
     pub sent: u64,
-    /// When it came, by this clock.
+    /// When it arrived, by this node's clock.
     pub received: u64,
 }
 
-/// A frame of a feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Downstream {
     /// Where it begins: not where it was asked to, if it does not know that place.
@@ -91,7 +90,6 @@ pub enum Downstream {
         /// It begins after this sequence.
         after: u64,
     },
-    /// Facts.
     Page(Page),
     Pulse(Pulse),
 }
@@ -156,7 +154,6 @@ enum DownstreamV1 {
     },
 }
 
-/// Writes a follow, with its length.
 pub fn encode_follow(follow: &Follow) -> Vec<u8> {
     let wanted = match &follow.wanted {
         Wanted::Own => WantedV1::Own,
@@ -165,7 +162,6 @@ pub fn encode_follow(follow: &Follow) -> Vec<u8> {
     encode(FIRST, &FollowV1 { incarnation: follow.incarnation, after: follow.after, wanted })
 }
 
-/// Reads a follow.
 pub fn decode_follow(frame: &[u8]) -> Result<Follow, FrameError> {
     let FollowV1 { incarnation, after, wanted } = decode(FIRST, frame)?;
     let wanted = match wanted {
@@ -262,12 +258,10 @@ fn page(after: u64, up_to: u64, clock: u64, awaited: bool, facts: FactsV1) -> Re
     Ok(Page { after, up_to, clock, awaited, facts })
 }
 
-/// Writes an acknowledgement, with its length.
 pub fn encode_upstream(frame: &Upstream) -> Vec<u8> {
     encode(FIRST, frame)
 }
 
-/// Reads an acknowledgement.
 pub fn decode_upstream(frame: &[u8]) -> Result<Upstream, FrameError> {
     decode(FIRST, frame)
 }

@@ -7,7 +7,6 @@ use super::super::{FrameError, decode, encode};
 /// The version that brought these frames.
 const SCHEMA: u8 = 3;
 
-/// The most facts one question asks for.
 pub const HELD_MAX: usize = 4_096;
 
 /// Writes the question `held`, with its length: the keys of the facts.
@@ -19,7 +18,6 @@ pub fn encode_ask_held(keys: &[FactKey]) -> Vec<u8> {
     encode(SCHEMA, &keys.iter().map(|key| key.bytes()).collect::<Vec<_>>())
 }
 
-/// Reads the question `held`.
 pub fn decode_ask_held(frame: &[u8]) -> Result<Vec<FactKey>, FrameError> {
     let keys: Vec<[u8; FactKey::BYTES]> = decode(SCHEMA, frame)?;
     if keys.len() > HELD_MAX {
@@ -33,7 +31,6 @@ pub fn encode_held(held: &[bool]) -> Vec<u8> {
     encode(SCHEMA, &held)
 }
 
-/// Reads the answer to `held`.
 pub fn decode_held(frame: &[u8]) -> Result<Vec<bool>, FrameError> {
     decode(SCHEMA, frame)
 }

@@ -23,7 +23,6 @@ pub fn encode_standing(standing: HorizonStatus) -> Vec<u8> {
     encode(SCHEMA, &(horizon.map(HorizonV1::from), taken))
 }
 
-/// Reads how far a node is with purging.
 pub fn decode_standing(frame: &[u8]) -> Result<HorizonStatus, FrameError> {
     let (horizon, taken): (Option<HorizonV1>, _) = decode(SCHEMA, frame)?;
     Ok(HorizonStatus { horizon: horizon.map(Into::into), taken })

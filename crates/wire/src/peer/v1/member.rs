@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use super::super::{FrameError, decode, encode};
 use super::{FIRST, Versions};
 
-/// The most members a roster may have.
 pub const ROSTER_MAX: usize = 256;
 
 /// The most bytes of an address: a host name of 253 and a port.
@@ -23,19 +22,16 @@ pub struct Member {
     pub incarnation: u64,
     /// Greater each time its data directory is started.
     pub generation: u64,
-    /// Where it is.
     pub region: Region,
     /// Where its peers reach it: a host and a port.
     pub peer: String,
     /// Where its clients reach it: a host and a port.
     pub http: String,
-    /// The version of its software.
     pub software: String,
     /// The versions of the protocol it speaks.
     pub versions: Versions,
 }
 
-/// A member the others know of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RosterEntry {
     pub member: Member,
@@ -58,14 +54,12 @@ pub struct Hello {
 #[deprecated(note = "is `HelloRefusal`")]
 pub type Refusal = HelloRefusal;
 
-/// Why two nodes do not talk.
+/// Why a handshake is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HelloRefusal {
-    /// The other is of another cluster.
     OtherCluster { cluster: String },
-    /// There is no version both speak.
     NoCommonVersion {
-        /// The oldest the other speaks.
+        /// The oldest version that the peer speaks.
         oldest: u16,
         newest: u16,
     },
@@ -82,13 +76,12 @@ pub enum HelloRefusal {
 /// The answer to [`Hello`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Welcome {
-    /// They talk, in this version.
+    /// The handshake has succeeded, with this protocol version.
     Welcome {
         version: u16,
         /// The answering node, and its roster.
         hello: Box<Hello>,
     },
-    /// They part.
     Refused(HelloRefusal),
 }
 
@@ -188,17 +181,14 @@ impl TryFrom<HelloV1> for Hello {
     }
 }
 
-/// Writes a hello, with its length.
 pub fn encode_hello(hello: &Hello) -> Vec<u8> {
     encode(FIRST, &HelloV1::from(hello))
 }
 
-/// Reads a hello.
 pub fn decode_hello(frame: &[u8]) -> Result<Hello, FrameError> {
     decode::<HelloV1>(FIRST, frame)?.try_into()
 }
 
-/// Writes a welcome, with its length.
 pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
     let body = match welcome {
         Welcome::Welcome { version, hello } => WelcomeV1::Welcome(*version, (&**hello).into()),
@@ -207,7 +197,6 @@ pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
     encode(FIRST, &body)
 }
 
-/// Reads a welcome.
 pub fn decode_welcome(frame: &[u8]) -> Result<Welcome, FrameError> {
     Ok(match decode::<WelcomeV1>(FIRST, frame)? {
         WelcomeV1::Welcome(version, hello) => Welcome::Welcome { version, hello: Box::new(hello.try_into()?) },
@@ -215,12 +204,10 @@ pub fn decode_welcome(frame: &[u8]) -> Result<Welcome, FrameError> {
     })
 }
 
-/// Writes a roster, with its length.
 pub fn encode_roster(entries: &[RosterEntry]) -> Vec<u8> {
     encode(FIRST, &roster(entries))
 }
 
-/// Reads a roster.
 pub fn decode_roster(frame: &[u8]) -> Result<Vec<RosterEntry>, FrameError> {
     parse_roster(decode(FIRST, frame)?)
 }
@@ -230,7 +217,6 @@ pub fn encode_cluster_id(id: ClusterId) -> Vec<u8> {
     encode(FIRST, &id.number())
 }
 
-/// Reads the id of a cluster.
 pub fn decode_cluster_id(frame: &[u8]) -> Result<ClusterId, FrameError> {
     decode(FIRST, frame).map(ClusterId::new)
 }
@@ -259,7 +245,6 @@ struct KeptV1 {
     roster: Vec<(MemberV1, bool)>,
 }
 
-/// Writes the stored membership, with its length.
 pub fn encode_kept(kept: &Kept) -> Vec<u8> {
     let Kept { cluster, generation, joined, has_left, roster: entries } = kept;
     let cluster = cluster.as_str().to_owned();
@@ -269,7 +254,6 @@ pub fn encode_kept(kept: &Kept) -> Vec<u8> {
     )
 }
 
-/// Reads the stored membership.
 pub fn decode_kept(frame: &[u8]) -> Result<Kept, FrameError> {
     let KeptV1 { cluster, generation, joined, has_left, roster } = decode(FIRST, frame)?;
     let cluster = ClusterName::parse(cluster).map_err(FrameError::text("cluster"))?;

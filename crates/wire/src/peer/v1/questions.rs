@@ -10,7 +10,6 @@ use super::FIRST;
 /// Asks for the facts of an artifact that name some of its refs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AskRefs {
-    /// Whose artifact it is.
     pub tenant: TenantId,
     pub artifact: ArtifactId,
     /// Target repository and idempotency key of each, at most [`REFS_MAX`].
@@ -27,13 +26,11 @@ struct AskRefsV1 {
     refs: Vec<(String, String)>,
 }
 
-/// Writes a question for refs, with its length.
 pub fn encode_ask_refs(ask: &AskRefs) -> Vec<u8> {
     let AskRefs { tenant, artifact, refs } = ask;
     encode(FIRST, &AskRefsV1 { tenant: tenant.to_string(), artifact: artifact.to_string(), refs: refs.clone() })
 }
 
-/// Reads a question for refs.
 pub fn decode_ask_refs(frame: &[u8]) -> Result<AskRefs, FrameError> {
     let AskRefsV1 { tenant, artifact, refs } = decode(FIRST, frame)?;
     if refs.len() > REFS_MAX {
@@ -46,12 +43,10 @@ pub fn decode_ask_refs(frame: &[u8]) -> Result<AskRefs, FrameError> {
     })
 }
 
-/// Asks for an artifact's token.
 pub fn encode_ask_token(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     encode(FIRST, &(tenant.as_str(), artifact.as_str()))
 }
 
-/// Reads a question for a token.
 pub fn decode_ask_token(frame: &[u8]) -> Result<(TenantId, ArtifactId), FrameError> {
     let (tenant, artifact): (String, String) = decode(FIRST, frame)?;
     let tenant = TenantId::parse(tenant).map_err(FrameError::text("tenant"))?;
@@ -63,7 +58,6 @@ pub fn encode_token(token: Option<&str>) -> Vec<u8> {
     encode(FIRST, &token)
 }
 
-/// Reads a token, if there is one.
 pub fn decode_token(frame: &[u8]) -> Result<Option<Token>, FrameError> {
     let text: Option<String> = decode(FIRST, frame)?;
     let no_token = || FrameError::Field { field: "token", rule: "must be a token".to_owned() };
@@ -73,12 +67,10 @@ pub fn decode_token(frame: &[u8]) -> Result<Option<Token>, FrameError> {
 /// Facts as stored records, on their own.
 pub type BareFacts = Vec<Vec<u8>>;
 
-/// Writes facts, with their length.
 pub fn encode_facts(facts: &BareFacts) -> Vec<u8> {
     encode_blobs(facts)
 }
 
-/// Reads facts.
 pub fn decode_facts(frame: &[u8]) -> Result<BareFacts, FrameError> {
     decode_blobs(frame)
 }
@@ -86,12 +78,10 @@ pub fn decode_facts(frame: &[u8]) -> Result<BareFacts, FrameError> {
 /// Datagrams of the membership protocol, each opaque here.
 pub type Datagrams = Vec<Vec<u8>>;
 
-/// Writes datagrams, with their length.
 pub fn encode_datagrams(datagrams: &Datagrams) -> Vec<u8> {
     encode_blobs(datagrams)
 }
 
-/// Reads datagrams.
 pub fn decode_datagrams(frame: &[u8]) -> Result<Datagrams, FrameError> {
     decode_blobs(frame)
 }

@@ -18,7 +18,7 @@ impl Recent {
         lz4_flex::block::compress_with_dict(plain, &self.0)
     }
 
-    /// `length` is how much has to come out.
+    /// `length` is the expected size after decompression.
     pub(super) fn decompress(&self, compressed: &[u8], length: u64) -> Result<Vec<u8>, FrameError> {
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         let plain = super::decompress(compressed, length, &self.0)?;

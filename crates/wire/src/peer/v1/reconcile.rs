@@ -39,7 +39,6 @@ fn parse_ranges(ranges: Vec<RangeV1>) -> Result<Vec<Range>, FrameError> {
     ranges.into_iter().map(|(depth, index)| Range::new(depth, index).ok_or_else(no_range)).collect()
 }
 
-/// Writes a question, with its length.
 pub fn encode_question(question: &Question) -> Vec<u8> {
     let body = match question {
         Question::Compare(compared) => QuestionV1::Compare(ranges(compared)),
@@ -62,7 +61,6 @@ pub fn decode_question(frame: &[u8]) -> Result<Question, FrameError> {
     Ok(question)
 }
 
-/// Writes an answer, with its length.
 pub fn encode_answer(answer: &Answer) -> Vec<u8> {
     let body = match answer {
         Answer::Children(children) => AnswerV1::Children(
@@ -77,7 +75,6 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
     encode(FIRST, &body)
 }
 
-/// Reads an answer.
 pub fn decode_answer(frame: &[u8]) -> Result<Answer, FrameError> {
     Ok(match decode(FIRST, frame)? {
         AnswerV1::Children(children) => {
@@ -103,7 +100,6 @@ pub fn encode_fingerprint(fingerprint: Fingerprint) -> Vec<u8> {
     encode(FIRST, &(fingerprint.sum, fingerprint.count))
 }
 
-/// Reads the fingerprint of all facts.
 pub fn decode_fingerprint(frame: &[u8]) -> Result<Fingerprint, FrameError> {
     let (sum, count): FingerprintV1 = decode(FIRST, frame)?;
     Ok(Fingerprint { sum, count })

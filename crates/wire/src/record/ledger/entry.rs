@@ -11,7 +11,6 @@ use super::{DigestV1, SCHEMA, TextV1};
 use crate::peer::Blob;
 use crate::record::{RecordError, decode, encode};
 
-/// The payload of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
     /// Events of tenants, in their order.
@@ -20,12 +19,9 @@ pub enum Entry {
     Text(TextPart),
 }
 
-/// A part of a long text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TextPart {
-    /// Whose text it is.
     pub tenant: TenantId,
-    /// The digest of the whole text.
     pub text: Digest,
     /// Where in the text it begins.
     pub offset: u64,
@@ -39,7 +35,6 @@ enum EntryV1<'a> {
     Text { tenant: TextV1<'a>, text: DigestV1, offset: u64, bytes: Blob },
 }
 
-/// Writes an entry.
 pub fn encode_entry(entry: &Entry) -> Vec<u8> {
     let entry = match entry {
         Entry::Events(events) => {
@@ -56,7 +51,6 @@ pub fn encode_entry(entry: &Entry) -> Vec<u8> {
     encode(SCHEMA, &entry)
 }
 
-/// Reads an entry.
 pub fn decode_entry(value: &[u8]) -> Result<Entry, RecordError> {
     Ok(match decode::<EntryV1<'_>>(SCHEMA, value)? {
         EntryV1::Events(events) => {

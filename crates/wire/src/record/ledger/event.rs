@@ -21,9 +21,7 @@ const REGION: &str = "region";
 pub struct RecordedEvent {
     /// Its number among those of its tenant.
     pub sequence: Sequence,
-    /// Where it comes from.
     pub origin: Origin,
-    /// Its type and subject.
     pub kind: EventKind,
     pub payload_digest: Digest,
     /// The payload, as canonical CBOR.
@@ -123,12 +121,10 @@ impl TryFrom<EventV1<'_>> for RecordedEvent {
     }
 }
 
-/// Writes an event.
 pub fn encode_event(event: &RecordedEvent) -> Vec<u8> {
     encode(SCHEMA, &EventV1::from(event))
 }
 
-/// Reads an event.
 pub fn decode_event(value: &[u8]) -> Result<RecordedEvent, RecordError> {
     decode::<EventV1<'_>>(SCHEMA, value)?.try_into()
 }

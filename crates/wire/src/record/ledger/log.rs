@@ -47,7 +47,6 @@ pub struct LogEntry {
     pub body: LogBody,
 }
 
-/// The payload of a log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogBody {
     /// Nothing: a new leader shows with it that it leads.
@@ -79,7 +78,7 @@ pub struct StoredApplied {
     /// The latest entry.
     pub place: Option<LogPlace>,
     pub seats: Seats,
-    /// Which entry said so.
+    /// The log entry that set the seats.
     pub seats_by: Option<LogPlace>,
     /// The events of all tenants.
     pub events: u64,
@@ -198,7 +197,6 @@ macro_rules! records {
                 encode(SCHEMA, &<$stored>::from(value))
             }
 
-            /// Reads what the function before it writes.
             pub fn $decode(value: &[u8]) -> Result<$type, RecordError> {
                 Ok(decode::<$stored>(SCHEMA, value)?.into())
             }
@@ -207,15 +205,10 @@ macro_rules! records {
 }
 
 records! {
-    /// Writes an entry of the log.
     encode_log_entry, decode_log_entry: LogEntry, LogEntryV1;
-    /// Writes a place in the log.
     encode_log_place, decode_log_place: LogPlace, PlaceV1;
-    /// Writes a ballot.
     encode_ballot, decode_ballot: Ballot, BallotV1;
-    /// Writes the ledger and the seat of a store.
     encode_seat, decode_seat: StoredSeat, SeatV1;
-    /// Writes how far the log is applied.
     encode_applied, decode_applied: StoredApplied, AppliedV1;
 }
 
@@ -260,7 +253,6 @@ pub fn encode_former(former: &[FormerLedger]) -> Vec<u8> {
     encode(SCHEMA, &former.iter().map(FormerV1::from).collect::<Vec<_>>())
 }
 
-/// Reads what the function before it writes.
 pub fn decode_former(value: &[u8]) -> Result<Vec<FormerLedger>, RecordError> {
     Ok(decode::<Vec<FormerV1>>(SCHEMA, value)?.into_iter().map(Into::into).collect())
 }

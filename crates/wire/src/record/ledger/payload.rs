@@ -46,13 +46,11 @@ const ALL: [&str; 10] = [
     ENVIRONMENT_DELETED,
 ];
 
-/// The type of the event that finalizes a package.
 pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
 
 /// The field that names a long text.
 pub(super) const TEXT_APART: &str = "goal_digest";
 
-/// What an event is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventKind {
     /// The name of what has happened, with its version.
@@ -79,7 +77,6 @@ pub enum EventError {
     Field(&'static str),
 }
 
-/// Writes an event's payload.
 pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
     let kind = |event_type: &str, subject_kind: &str, subject_id: String| EventKind {
         event_type: event_type.to_owned(),
@@ -160,7 +157,6 @@ fn written(directive: &Directive, frozen: Option<RevisionNumber>) -> Value {
     ])
 }
 
-/// Reads an event's payload.
 pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
     let is_of_packages = packages::is_known(&event.kind.event_type);
     let is_of_validation = validation::ALL.contains(&&*event.kind.event_type);
@@ -224,7 +220,6 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
     })
 }
 
-/// The fields of a payload.
 struct Fields(BTreeMap<String, Value>);
 
 impl Fields {

@@ -202,7 +202,6 @@ fn address(url: &str) -> Result<PullRequestUrl, RecordError> {
     PullRequestUrl::parse(url).map_err(|_| RecordError::Address)
 }
 
-/// Writes a row.
 pub fn encode_row(row: &Row) -> Vec<u8> {
     let row = match row {
         Row::StreamHead(tally) => RowV1::StreamHead {
@@ -264,7 +263,6 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
     encode(SCHEMA, &row)
 }
 
-/// Reads a row.
 pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
     Ok(match decode::<RowV1<'_>>(SCHEMA, value)? {
         RowV1::StreamHead { last, last_at, remembered_from, history } => Row::StreamHead(StreamHead {

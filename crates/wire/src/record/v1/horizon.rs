@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::super::{RecordError, decode, encode};
 use super::SCHEMA;
 
-/// How far a store had come with them.
+/// A store's progress with purging.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StoredHorizon {
     /// It has purged up to here, or had begun to.
@@ -44,13 +44,11 @@ impl From<HorizonV1> for Horizon {
     }
 }
 
-/// Writes how far a store is.
 pub fn encode_horizon(horizon: StoredHorizon) -> Vec<u8> {
     let StoredHorizon { reached, is_forgetting, promised } = horizon;
     encode(SCHEMA, &StoredHorizonV1 { reached: reached.into(), is_forgetting, promised: promised.map(Into::into) })
 }
 
-/// Reads how far a store is.
 pub fn decode_horizon(value: &[u8]) -> Result<StoredHorizon, RecordError> {
     let StoredHorizonV1 { reached, is_forgetting, promised } = decode(SCHEMA, value)?;
     Ok(StoredHorizon { reached: reached.into(), is_forgetting, promised: promised.map(Into::into) })

@@ -28,7 +28,6 @@ pub(super) const RESTORED: &str = "v1.package.restored";
 pub(super) const DELETED: &str = "v1.package.deleted";
 pub(super) const DROPPED: &str = "v1.files.dropped";
 
-/// The types of all events of packages.
 const ALL: [&str; 11] =
     [CREATED, INGESTED, INGESTED_EXECUTABLE, FINALIZED, EXTENDED, HELD, RELEASED, EXPIRED, RESTORED, DELETED, DROPPED];
 

@@ -76,7 +76,6 @@ impl Recorded for Notice {
     }
 }
 
-/// The type of an event, and its payload.
 pub(super) fn write(event: &Event) -> (&'static str, Value) {
     let (queue, requests, notices) = (event.queue.write(), event.requests.write(), event.notices.write());
     let common = PayloadV1 {

@@ -13,7 +13,6 @@ const CONTINUED: &str = "v1.upload.continued";
 const ENDED: &str = "v1.upload.ended";
 const PARTS_DROPPED: &str = "v1.parts.dropped";
 
-/// The types of all of them.
 pub(super) const ALL: [&str; 4] = [BEGUN, CONTINUED, ENDED, PARTS_DROPPED];
 
 pub(super) fn write(event: &UploadEvent) -> (&'static str, UploadId, Value) {
