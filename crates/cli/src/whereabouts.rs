@@ -84,7 +84,8 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
     if goal.is_reached(&answer) {
         return Ok(Gate::Open(answer));
     }
-    let (reason, is_red) = (goal.obstacle(&answer), arguments.fail_on_red && goal.is_red(&answer));
+    let reason = goal.obstacle(&answer);
+    let is_red = arguments.fail_on_red && goal.is_red(&answer);
     let detail = format!("{of} is not {goal}: {reason}");
     match goal {
         _ if goal::is_withdrawn(&answer) => Err(Failure::Withdrawn { detail }),

@@ -1,6 +1,6 @@
 //! All sources of non-determinism of a node.
 //!
-//! Time, randomness, disk and network enter a node here and nowhere else, so a simulation starts the same node as `plimsoll serve`, over an
+//! Time, randomness, disk and network enter a node here and nowhere else, so a simulation starts the same node as `plimsoll serve`, over a
 //! [`Platform`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
 
 use std::fmt;

@@ -121,7 +121,8 @@ pub(super) fn incomplete_path(path: &Path) -> PathBuf {
 }
 
 fn read_members(file: &File) -> io::Result<Members> {
-    let (length, mut members) = (file.metadata()?.len(), Members::new());
+    let length = file.metadata()?.len();
+    let mut members = Members::new();
     for entry in tar::Archive::new(file).entries_with_seek()? {
         let entry = entry?;
         let size = usize::try_from(entry.size()).ok().filter(|_| entry.size() <= length);

@@ -52,7 +52,8 @@ fn newer(saved: &BackupPoint, running: &BackupPoint) -> Vec<String> {
         _ => newer.push(format!("other transitions: {}, where the backup has {}", running.facts, saved.facts)),
     }
     for tenant in &running.tenants {
-        let (name, known) = (&tenant.name, saved.tenants.iter().find(|known| known.name == tenant.name));
+        let name = &tenant.name;
+        let known = saved.tenants.iter().find(|known| known.name == tenant.name);
         let events = known.map_or(0, |known| known.events);
         if known.is_some_and(|known| known.events_digest == tenant.events_digest) {
             continue;

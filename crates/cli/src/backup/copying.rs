@@ -59,7 +59,9 @@ impl<'a> Saver<'a> {
     }
 
     pub(super) async fn save(&self, first: &BackupPoint) -> Result<Manifest, Failure> {
-        let (mut facts, mut cursor, mut pass) = (Vec::new(), 0, 1);
+        let mut facts = Vec::new();
+        let mut cursor = 0;
+        let mut pass = 1;
         // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
         self.save_facts(first, &mut cursor, &mut facts).await?;
         loop {
@@ -117,7 +119,8 @@ impl<'a> Saver<'a> {
     }
 
     async fn save_events(&self, point: &BackupPoint, tenant: &BackupTenant) -> Result<Vec<String>, Failure> {
-        let (mut objects, mut cursor) = (Vec::new(), 0);
+        let mut objects = Vec::new();
+        let mut cursor = 0;
         while cursor < tenant.events {
             let page =
                 self.client.backup_events(point, tenant, cursor).await.map_err(Failure::request("read the events"))?;
@@ -170,7 +173,8 @@ impl<'a> Saver<'a> {
     }
 
     async fn read_file(&self, tenant: &BackupTenant, file: &BackupFile) -> Result<Vec<String>, Failure> {
-        let (mut pieces, mut hasher) = (Vec::new(), blake3::Hasher::new());
+        let mut pieces = Vec::new();
+        let mut hasher = blake3::Hasher::new();
         for offset in (0..file.size.div_ceil(PIECE_BYTES)).map(|piece| piece * PIECE_BYTES) {
             let piece = self
                 .client

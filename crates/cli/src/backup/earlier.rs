@@ -49,7 +49,8 @@ impl Earlier {
             Location::Folder(_) | Location::Bucket(_) => false,
         };
         let repository = Repository(Storage::open(destination).map_err(|failure| anyhow!(failure.summary()))?);
-        let (mut manifests, mut damage) = (Vec::new(), None);
+        let mut manifests = Vec::new();
+        let mut damage = None;
         for name in repository.names().await?.iter().rev() {
             match repository.manifest(name).await {
                 Ok(manifest) => manifests.push(manifest),
@@ -93,7 +94,8 @@ impl Earlier {
 
     /// The objects of the newest backup. It fails if some are missing, or if one of the oldest cannot be read: lifecycle rules go by age.
     pub(super) async fn reusable(&self) -> Result<Reusable> {
-        let (previous, stored) = (&self.manifests[0], self.repository.objects().await?);
+        let previous = &self.manifests[0];
+        let stored = self.repository.objects().await?;
         let advised = |error: anyhow::Error| anyhow!("{error:#}. {LIFECYCLE_ADVICE}");
         let objects = self.repository.objects_of(previous).await.map_err(advised)?;
         let missing = objects.iter().filter(|object| !stored.contains_key(object)).count();

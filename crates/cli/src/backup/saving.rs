@@ -211,7 +211,8 @@ async fn one_node(global: &Global, printer: &Printer) -> Result<(Client, BackupP
 
 /// Writes the manifest once all its objects are listed: a backup by an earlier release takes no lock, and may have removed some.
 async fn commit(repository: &Repository, manifest: &Manifest) -> anyhow::Result<String> {
-    let (needed, stored) = (repository.objects_of(manifest).await?, repository.objects().await?);
+    let needed = repository.objects_of(manifest).await?;
+    let stored = repository.objects().await?;
     let is_whole = needed.iter().all(|object| stored.contains_key(object));
     anyhow::ensure!(is_whole, "objects have disappeared: another program removes them there");
     repository.put_manifest(manifest).await

@@ -26,7 +26,8 @@ impl FromStr for Location {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (lowercase, path) = (text.to_ascii_lowercase(), PathBuf::from(text));
+        let lowercase = text.to_ascii_lowercase();
+        let path = PathBuf::from(text);
         match text.split_once("://") {
             Some((scheme, bucket)) if scheme.eq_ignore_ascii_case("s3") && !bucket.is_empty() => {
                 Ok(Self::Bucket(bucket.to_owned()))

@@ -10,7 +10,8 @@ use crate::printer::Printer;
 use crate::printer::table::short;
 
 pub(super) async fn log(client: &Client, arguments: &LogArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let (queue, consistency) = (arguments.queue.resolve(client).await?, arguments.consistency.into());
+    let queue = arguments.queue.resolve(client).await?;
+    let consistency = arguments.consistency.into();
     let request = match arguments.request {
         Some(number) => {
             let request = client.validation_request(&queue, number, consistency).await;
@@ -37,8 +38,8 @@ pub(super) async fn log(client: &Client, arguments: &LogArguments, printer: &mut
     });
     printer.document(&value, &log)?;
     printer.flush()?;
-    let (runner, outcome) =
-        (attempt.url.as_ref().unwrap_or(&attempt.runner), attempt.outcome.as_deref().unwrap_or("still building"));
+    let runner = attempt.url.as_ref().unwrap_or(&attempt.runner);
+    let outcome = attempt.outcome.as_deref().unwrap_or("still building");
     printer.remark(format!("{} ({name}) on {runner}: {outcome}", short(&request.commit)));
     Ok(())
 }

@@ -46,7 +46,8 @@ pub(super) async fn all_queues(
     consistency: Consistency,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let (mut query, mut queues) = (PageQuery::default(), Vec::new());
+    let mut query = PageQuery::default();
+    let mut queues = Vec::new();
     loop {
         let page = client.validation_queues(&query, consistency).await.map_err(Failure::request("list the queues"))?;
         queues.extend(page.items);

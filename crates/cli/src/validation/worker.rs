@@ -117,7 +117,8 @@ impl Worker<'_> {
         wait: Duration,
         retry_budget: Duration,
     ) -> Result<Option<Assignment>, Failure> {
-        let (client, queue) = (self.client, &self.arguments.queue);
+        let client = self.client;
+        let queue = &self.arguments.queue;
         let tried = format!("take an attempt of {queue:?}");
         let call = async || client.take_attempt(queue, take, wait).await;
         tokio::select! {

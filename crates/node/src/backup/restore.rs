@@ -150,7 +150,8 @@ impl Restore {
         let mut ledger = LedgerWriter::open(directory.open_ledger()?)?;
         // The seat is replaced at the end, once it is known how far the events go.
         ledger.take_seat(LedgerId::new(random.draw()), SeatId::new(random.draw()))?;
-        let (blobs, writing) = (Blobs::open(&unfinished.join("blobs"))?, thread::spawn(|| writer.run()));
+        let blobs = Blobs::open(&unfinished.join("blobs"))?;
+        let writing = thread::spawn(|| writer.run());
         Ok(Self {
             path: path.to_path_buf(),
             projections,
@@ -177,7 +178,8 @@ impl Restore {
 
     /// Adds the next object with events of a tenant.
     pub fn add_events(&mut self, tenant: &BackupTenant, object: &[u8]) -> Result<(), RestoreError> {
-        let (mut texts, mut events) = (Vec::new(), Vec::new());
+        let mut texts = Vec::new();
+        let mut events = Vec::new();
         for record in decode_records(object)? {
             match decode_entry(record)? {
                 Entry::Text(part) => texts.push(part),

@@ -95,7 +95,8 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Respo
         let detail = "this node is still catching up with its cluster, so a backup of it would be incomplete";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(5)));
     }
-    let (consensus, time) = (ledger_of(&app)?, (app.wall_clock)());
+    let consensus = ledger_of(&app)?;
+    let time = (app.wall_clock)();
     // A new member is ready for statuses a moment before it has joined the ledger.
     let Some(ledger) = consensus.id() else {
         let detail = "this node has no ledger yet, so a backup of it would have only statuses";

@@ -119,7 +119,8 @@ async fn with_retries(queue: &QueueHandle, call: &Ingest) -> Result<Request, Que
 
 async fn try_once(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {
     // The line is read before the branch, so the head is at least as new as the line that it replaces.
-    let (line, branch) = (queue.state().await?.line, queue.settings.branch_ref());
+    let line = queue.state().await?.line;
+    let branch = queue.settings.branch_ref();
     let head = queue.source.refs(&[&branch]).await?.remove(&branch);
     let head = head.ok_or_else(|| QueueError::BranchNotFound(queue.settings.branch.clone()))?;
     if line.as_ref().is_none_or(|line| line.head != head) {
@@ -158,7 +159,9 @@ async fn fork_point(queue: &QueueHandle, head: &CommitId) -> Result<(Option<Line
 
 /// Splits an update so that each part fits into an event.
 fn in_parts(LineUpdate { keep, commits }: LineUpdate) -> Vec<LineUpdate> {
-    let (mut parts, mut part, mut bytes) = (Vec::new(), LineUpdate { keep, commits: Vec::new() }, 0);
+    let mut parts = Vec::new();
+    let mut part = LineUpdate { keep, commits: Vec::new() };
+    let mut bytes = 0;
     for commit in commits {
         if bytes + commit.event_bytes() > UPDATE_BYTES_MAX {
             let keep = Some(LinePosition::new(part.keep.unwrap_or_default().number() + part.commits.len() as u64));

@@ -45,7 +45,8 @@ pub(crate) async fn read(queue: &QueueHandle, attempt: &Attempt) -> Result<Optio
     let Some(package) = end.log.map(|id| ledger.package(tenant, id)).transpose()?.flatten() else { return Ok(None) };
     let Some(file) = ledger.all_files(tenant, package.id).next().transpose()? else { return Ok(None) };
     let blobs = queue.blobs.as_ref().ok_or(BlobError::Unreachable)?;
-    let (mut pieces, mut log) = (blobs.read(tenant, &file.blob, 0, file.blob.size).await?, Vec::new());
+    let mut pieces = blobs.read(tenant, &file.blob, 0, file.blob.size).await?;
+    let mut log = Vec::new();
     while let Some(piece) = pieces.next().await? {
         log.extend_from_slice(&piece);
     }
@@ -65,7 +66,9 @@ pub(super) async fn store(queue: &QueueHandle, attempt: AttemptId, output: &str)
 }
 
 async fn push(queue: &QueueHandle, blobs: &BlobStore, attempt: AttemptId, log: &str) -> Result<PackageId, QueueError> {
-    let (ledger, tenant, actor) = (&queue.ledger, &queue.settings.tenant, own_actor());
+    let ledger = &queue.ledger;
+    let tenant = &queue.settings.tenant;
+    let actor = own_actor();
     let submit = |command: Command| queue.submit_as(&actor, ledger.draw_command_id(), command.into());
     blobs.check_room(log.len() as u64)?;
     let mut receiving = blobs.receive(tenant);
@@ -76,7 +79,8 @@ async fn push(queue: &QueueHandle, blobs: &BlobStore, attempt: AttemptId, log: &
         is_executable: false,
         blob: receiving.finish().await.map_err(BlobError::from)?,
     };
-    let (package, expires_at) = (ledger.draw_package_id(), Some(ledger.kept_from().after(KEPT_FOR)));
+    let package = ledger.draw_package_id();
+    let expires_at = Some(ledger.kept_from().after(KEPT_FOR));
     submit(Command::Create { id: package, content: description(queue, attempt), expires_at }).await?;
     loop {
         let kept_since = blobs.replicate(tenant, &file.blob).await?;
@@ -86,7 +90,8 @@ async fn push(queue: &QueueHandle, blobs: &BlobStore, attempt: AttemptId, log: &
             Err(error) => return Err(error.into()),
         }
     }
-    let (open, provenance) = (ledger.ledger().package(tenant, package)?.ok_or(Refusal::NotThere)?, Texts::default());
+    let open = ledger.ledger().package(tenant, package)?.ok_or(Refusal::NotThere)?;
+    let provenance = Texts::default();
     let manifest = manifest_of(ledger.ledger(), tenant, &open, &provenance).await?;
     submit(Command::Finalize { package, provenance, version: open.version, manifest }).await?;
     Ok(package)

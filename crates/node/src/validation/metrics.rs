@@ -78,7 +78,8 @@ const GAUGES: &[QueueGauge] = &[
 
 /// A queue that cannot be read is left out. `plimsoll_ledger_state` has the cause.
 pub(crate) async fn render_queues(queues: &Queues, text: &mut String) {
-    let (deadline, mut snapshots) = (Instant::now() + WAIT_MAX, Vec::new());
+    let deadline = Instant::now() + WAIT_MAX;
+    let mut snapshots = Vec::new();
     for handle in queues.all() {
         if let Ok(Ok(snapshot)) = timeout_at(deadline, handle.read(|state| Snapshot::read(handle, state))).await {
             let labels =
@@ -128,7 +129,8 @@ struct Snapshot {
 
 impl Snapshot {
     fn read(handle: &QueueHandle, state: &LocalState<'_>) -> Result<Self, LedgerError> {
-        let (queue, now) = (state.queue()?.unwrap_or_default(), handle.ledger.now());
+        let queue = state.queue()?.unwrap_or_default();
+        let now = handle.ledger.now();
         let of_head = queue.head().map_or(Ok(None), |head| state.latest_request(head))?;
         let processing = state.known_requests(&queue.processing)?;
         let without_runner = processing.iter().filter(|request| request.awaits_runner()).map(Request::waiting_since);

@@ -70,7 +70,8 @@ impl Queues {
 
     /// Follows the ledger, and wakes the subscribers of each queue that changes. So an idle queue costs nothing on a busy ledger.
     pub(crate) async fn follow(self, ledger: Consensus) {
-        let (mut progress, mut seen) = (ledger.watch_progress(), vec![Sequence::default(); self.0.len()]);
+        let mut progress = ledger.watch_progress();
+        let mut seen = vec![Sequence::default(); self.0.len()];
         loop {
             for ((tenant, queues), seen) in self.0.iter().zip(&mut seen) {
                 let wake = |queue: &Arc<QueueHandle>| queue.changes.send_replace(());

@@ -12,7 +12,8 @@ fn text(value: Option<&impl ToString>) -> Option<String> {
 }
 
 pub(crate) fn queue(handle: &QueueHandle, state: &LocalState<'_>) -> Result<v1::ValidationQueue, LedgerError> {
-    let (settings, queue) = (&handle.settings, state.queue()?.unwrap_or_default());
+    let settings = &handle.settings;
+    let queue = state.queue()?.unwrap_or_default();
     let requests = |numbers| {
         let requests = state.known_requests(numbers)?;
         Ok::<_, LedgerError>(requests.iter().map(|one| request(state.name, one)).collect())

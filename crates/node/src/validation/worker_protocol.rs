@@ -74,8 +74,10 @@ impl Worker<'_> {
     /// Takes the next attempt of the oldest request that needs one. If there is none, this waits up to `wait` for one, but does not take
     /// it: the worker may have gone meanwhile, which a connection does not reliably show. A worker that is alive asks again.
     pub(crate) async fn take(&self, name: &Label, wait: Duration) -> Result<Option<Build>, QueueError> {
-        let (queue, until) = (self.queue, Instant::now() + wait);
-        let (mut changes, mut has_waited) = (queue.subscribe(), false);
+        let queue = self.queue;
+        let until = Instant::now() + wait;
+        let mut changes = queue.subscribe();
+        let mut has_waited = false;
         let others_first_until = until.min(Instant::now() + HEAD_START_OF_OTHERS);
         // A node that is cut off would never see new work. An error sends the worker to another one.
         queue.ledger.catch_up_with_latest().await?;

@@ -149,7 +149,8 @@ fn validation(
     from: LinePosition,
 ) -> Result<Option<Validation>, LedgerError> {
     if let Some(green) = first_green(handle, from)? {
-        let (since, request) = (Some(green.verdict.at), Some(green.verdict.request));
+        let since = Some(green.verdict.at);
+        let request = Some(green.verdict.request);
         return Ok(Some(Validation {
             state: StepState::Green,
             since,

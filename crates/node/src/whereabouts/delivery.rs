@@ -82,7 +82,8 @@ impl Delivery<'_> {
     /// Returns whether the repository has packages, and none of them has the change.
     async fn add_packages(&self, report: &mut Report) -> Result<bool, LedgerError> {
         let Lookup { tenant, consensus, indexes, .. } = self.lookup;
-        let (mut first_by_name, mut has_packages) = (BTreeMap::new(), false);
+        let mut first_by_name = BTreeMap::new();
+        let mut has_packages = false;
         for build in indexes.packages.read(consensus, tenant).await?.iter() {
             let containment = self.containment(&build.commit);
             has_packages |= containment.is_some();
@@ -104,7 +105,8 @@ impl Delivery<'_> {
 
     /// Returns whether the change runs in any of them.
     async fn add_environments(&self, report: &mut Report) -> Result<bool, LedgerError> {
-        let (mut after, mut runs_somewhere) = (None, false);
+        let mut after = None;
+        let mut runs_somewhere = false;
         loop {
             let mut page = self.lookup.ledger().environments(self.lookup.tenant, after.as_ref(), ENVIRONMENT_PAGE)?;
             for environment in &page {
@@ -163,7 +165,8 @@ impl Delivery<'_> {
             None => (self.running_since(environment)?, name.to_string()),
         };
         let step = report.add(StepKind::Running, state, since, message);
-        (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
+        step.name = Some(name.to_string());
+        step.url = current.url.clone().map(String::from);
         step.reason = need.map(|(_, reason)| reason);
         step.commit = commit.map(|commit| commit.digits().to_owned());
         let package =
@@ -200,7 +203,8 @@ fn add_package(package: &Package, report: &mut Report) {
         None => (StepState::Open, package.created_at, "is not finalized".to_owned()),
     };
     let step = report.add(StepKind::Packaged, state, Some(at), format!("{} {detail}", package.name));
-    (step.name, step.package_id) = (Some(package.name.to_string()), Some(package.id.to_string()));
+    step.name = Some(package.name.to_string());
+    step.package_id = Some(package.id.to_string());
     step.manifest_digest = digest;
     step.commit = CommitRef::at_end_of(package.subject.as_str()).map(|commit| commit.digits().to_owned());
 }

@@ -38,7 +38,8 @@ fn add_merges(landings: &[Landing], report: &mut Report) {
                 Some(commit.committed_at),
                 format!("{} on {queue}", commit.id.short()),
             );
-            (step.name, step.commit) = (Some(queue.to_string()), Some(commit.id.to_string()));
+            step.name = Some(queue.to_string());
+            step.commit = Some(commit.id.to_string());
         }
         if is_reverted_everywhere {
             report.wait_for(Need::Merge, None, &format!("{} reverted it on {queue}", last.id.short()));
@@ -51,7 +52,8 @@ fn add_validations(landings: &[Landing], report: &mut Report) {
     let is_green_somewhere = validations().any(|(_, validation)| validation.state == StepState::Green);
     for (queue, Validation { state, since, commit, request, explanation }) in validations() {
         let step = report.add(StepKind::Validated, *state, *since, format!("{} on {queue}", commit.short()));
-        (step.name, step.commit) = (Some(queue.to_string()), Some(commit.to_string()));
+        step.name = Some(queue.to_string());
+        step.commit = Some(commit.to_string());
         step.request_id = request.map(|request| request.id(queue));
         if *state != StepState::Green {
             let need = if is_green_somewhere { Need::AnotherValidation } else { Need::Validation };

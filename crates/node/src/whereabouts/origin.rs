@@ -23,7 +23,8 @@ pub(super) async fn add_steps(lookup: &Lookup<'_>, change: &Change, report: &mut
             Some(revision.frozen_at),
             format!("{directive}, revision {number}"),
         );
-        (step.name, step.revision) = (Some(directive.into()), Some(number.number()));
+        step.name = Some(directive.into());
+        step.revision = Some(number.number());
     }
     for (id, artifact) in lookup.artifacts_of(id).await? {
         add_artifact(&id, &artifact, report);

@@ -71,7 +71,8 @@ impl PackageIndex {
             Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default());
         let mut builds = builds.lock_owned().await;
         // Read first: a package that changes meanwhile is read again by the next request.
-        let (id, last) = (ledger.id(), ledger.ledger().stream_head(tenant)?.last);
+        let id = ledger.id();
+        let last = ledger.ledger().stream_head(tenant)?.last;
         let is_near =
             |seen: Sequence| last.number().checked_sub(seen.number()).is_some_and(|behind| behind <= EVENTS_MAX);
         match builds.as_of {
@@ -91,7 +92,8 @@ impl Builds {
     }
 
     async fn load(ledger: &Ledger, tenant: &TenantId) -> Result<Self, LedgerError> {
-        let (mut builds, mut before) = (Self::default(), None);
+        let mut builds = Self::default();
+        let mut before = None;
         loop {
             let page = ledger.packages(tenant, &[Facet::status(true)], before, PACKAGE_PAGE)?;
             page.packages.into_iter().for_each(|package| builds.insert(package));

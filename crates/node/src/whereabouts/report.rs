@@ -34,7 +34,9 @@ impl Report {
         at: Option<UnixNanos>,
         message: String,
     ) -> &mut WhereStep {
-        let (kind, state, at) = (kind.to_string(), state.to_string(), at.map(UnixNanos::to_text));
+        let kind = kind.to_string();
+        let state = state.to_string();
+        let at = at.map(UnixNanos::to_text);
         self.steps.push_mut(WhereStep { kind, state, at, message, ..WhereStep::default() })
     }
 

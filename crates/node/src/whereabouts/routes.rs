@@ -87,7 +87,8 @@ async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> {
     if app.ledger.as_ref().is_none_or(|ledger| ledger.id().is_some()) {
         return Reading::begin(app, &head.headers).await;
     }
-    let (caller, ledger) = (app.authorize(&head.headers, Scope::Read)?, ledger_of(app)?);
+    let caller = app.authorize(&head.headers, Scope::Read)?;
+    let ledger = ledger_of(app)?;
     if wants_latest(&head.headers)? {
         ledger.catch_up_with_latest().await?;
     }

@@ -57,7 +57,9 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, L
 
 /// The commits of branches and of reported merges that begin with these digits.
 pub(super) fn commits(lookup: &Lookup<'_>, wanted: &CommitRef) -> Result<BTreeSet<CommitId>, LedgerError> {
-    let (ledger, tenant, mut commits) = (lookup.ledger(), lookup.tenant, BTreeSet::new());
+    let ledger = lookup.ledger();
+    let tenant = lookup.tenant;
+    let mut commits = BTreeSet::new();
     for (queue, repository) in lookup.queues() {
         if wanted.may_be_in(repository.as_ref()) {
             commits.extend(ledger.commits_by_prefix(tenant, &queue.settings.name, wanted.digits(), MATCHES_MAX)?);
@@ -154,7 +156,8 @@ impl Match {
     pub(super) fn to_json(&self) -> WhereMatch {
         let (kind, of, message) = match self {
             Self::PullRequest(PullRequestId { name, url, .. }) => {
-                let (name, url) = (name.as_ref().map(ToString::to_string), url.as_ref().map(ToString::to_string));
+                let name = name.as_ref().map(ToString::to_string);
+                let url = url.as_ref().map(ToString::to_string);
                 (MatchKind::PullRequest, url.or_else(|| name.clone()).unwrap_or_default(), name.unwrap_or_default())
             }
             Self::Commit(commit) => (MatchKind::Commit, commit.to_string(), String::new()),

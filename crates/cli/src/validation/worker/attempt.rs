@@ -61,7 +61,8 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         self.worker.printer.remark(format!("plimsoll: building {name}"));
         let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
         let state = self.report(&ending, &format!("report the outcome of {name}")).await?.state;
-        let (outcome, detail) = (ending.outcome.name(), &ending.detail);
+        let outcome = ending.outcome.name();
+        let detail = &ending.detail;
         let value = json!({
             "queue": queue, "request": request, "attempt": attempt, "commit": head, "outcome": outcome, "detail": detail,
             "request_state": state,
@@ -123,7 +124,8 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     }
 
     fn spawn(&self, program: &Path) -> io::Result<ProcessGroup> {
-        let (folder, assignment) = (&self.worker.work_tree.path, self.assignment);
+        let folder = &self.worker.work_tree.path;
+        let assignment = self.assignment;
         // Platforms differ in whether a relative path begins at the old working directory or at the new one.
         let mut command = Command::new(if is_path(program) { folder.join(program) } else { program.into() });
         command
@@ -141,13 +143,15 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         for name in secrets.chain(REMOVED_VARIABLES.map(str::to_owned)) {
             command.env_remove(name);
         }
-        let (output, notices) = (self.output.clone(), self.worker.printer.notices());
+        let output = self.output.clone();
+        let notices = self.worker.printer.notices();
         ProcessGroup::spawn(command, move |pipe| output.capture(pipe, |text| notices.echo(text)))
     }
 
     /// Waits until the command exits, or has to be stopped.
     async fn supervise(&mut self, group: &mut ProcessGroup) -> Result<Ending, Error> {
-        let (shutdown, deadline_s) = (&mut self.worker.shutdown, self.assignment.deadline_s);
+        let shutdown = &mut self.worker.shutdown;
+        let deadline_s = self.assignment.deadline_s;
         let exited = tokio::select! {
             biased;
             lost = self.heartbeat.until_lost() => return Err(lost),
@@ -179,7 +183,8 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let finish = async |log_bytes| {
             client.finish_attempt(self.assignment, &ending.report(self.secret, self.output.last(log_bytes))).await
         };
-        let (began, lease) = (Instant::now(), Duration::from_secs(self.assignment.lease_s));
+        let began = Instant::now();
+        let lease = Duration::from_secs(self.assignment.lease_s);
         // A reverse proxy may refuse a large body, and a slow link may never deliver it.
         let may_be_too_large =
             |error: &Error| error.kind() != Some(Kind::LeaseLost) && (!error.is_transient() || began.elapsed() > lease);

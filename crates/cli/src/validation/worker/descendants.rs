@@ -54,7 +54,9 @@ impl Descendants {
     }
 
     fn running(&self) -> Vec<i32> {
-        let (mut by_parent, mut parents, mut running) = (by_parent(), vec![getpid().as_raw_pid()], Vec::new());
+        let mut by_parent = by_parent();
+        let mut parents = vec![getpid().as_raw_pid()];
+        let mut running = Vec::new();
         while let Some(parent) = parents.pop() {
             for child in
                 by_parent.remove(&parent).into_iter().flatten().filter(|child| !self.others.contains(&child.id))

@@ -53,7 +53,8 @@ impl<'a> Heartbeat<'a> {
                 Err(error) if error.kind() == Some(Kind::LeaseLost) => return error,
                 Err(_) => INTERVAL_MIN,
             };
-            (self.earliest, self.latest) = (sent_at + INTERVAL_MIN, sent_at + interval);
+            self.earliest = sent_at + INTERVAL_MIN;
+            self.latest = sent_at + interval;
         }
     }
 

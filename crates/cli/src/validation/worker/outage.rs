@@ -21,7 +21,8 @@ pub(super) async fn outlast<Answer>(
     printer: &mut Printer,
     call: impl AsyncFn() -> Result<Answer, Error>,
 ) -> Result<Answer, Error> {
-    let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+    let began = Instant::now();
+    let mut pause = PAUSE_MIN;
     loop {
         let error = match call().await {
             Err(error) if Exit::of_error(&error) == Exit::Transient && began.elapsed() < budget => error,

@@ -32,7 +32,8 @@ impl Output {
                 echo(&text);
             }
         };
-        let (mut buffer, mut held) = (vec![0; CHUNK_BYTES_MAX], 0);
+        let mut buffer = vec![0; CHUNK_BYTES_MAX];
+        let mut held = 0;
         loop {
             let filled = match source.read(&mut buffer[held..]) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,

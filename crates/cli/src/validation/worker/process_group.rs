@@ -54,7 +54,8 @@ impl ProcessGroup {
             read(reader);
             drop(done);
         })?;
-        let (mut descendants, build) = (Descendants::from_now(), format!("{:016x}", RandomState::new().hash_one(0)));
+        let mut descendants = Descendants::from_now();
+        let build = format!("{:016x}", RandomState::new().hash_one(0));
         command.env(BUILD_VARIABLE, &build).process_group(0);
         let leader = command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
         let id = id_of(&leader);

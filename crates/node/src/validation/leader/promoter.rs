@@ -16,7 +16,8 @@ use crate::validation::queue_handle::{QueueHandle, RETRY_PAUSE};
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
-    let (mut changes, mut backoff) = (queue.subscribe(), RETRY_PAUSE);
+    let mut changes = queue.subscribe();
+    let mut backoff = RETRY_PAUSE;
     // Not taken from the ledger: the configured ref may be another one than before the start.
     let mut promoted = None;
     loop {
@@ -35,7 +36,8 @@ pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
             Err(error) => {
                 tracing::debug!(queue = %queue.settings.name, %error, "the promotion is retried");
                 sleep(backoff).await;
-                (promoted, backoff) = (None, BACKOFF_MAX.min(backoff * 2));
+                promoted = None;
+                backoff = BACKOFF_MAX.min(backoff * 2);
             }
         }
     }
@@ -65,7 +67,8 @@ async fn promote(queue: &QueueHandle, reference: &str, green: &CommitId) -> Resu
 ///
 /// The ref is read before the ledger confirms the commit. So if a later leader has moved it since, the compare-and-swap fails.
 async fn move_ref(queue: &QueueHandle, reference: &str, green: &CommitId) -> Result<CommitId, QueueError> {
-    let (name, branch) = (&queue.settings.name, queue.settings.branch_ref());
+    let name = &queue.settings.name;
+    let branch = queue.settings.branch_ref();
     let mut refs = queue.source.refs(&[reference, &branch]).await?;
     let current = refs.remove(reference);
     if current.as_ref() == Some(green) {

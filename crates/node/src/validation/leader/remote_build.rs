@@ -25,7 +25,8 @@ pub(super) async fn run(queue: &QueueHandle, runner: &dyn Runner, mut request: R
     let mark = queue.ledger.draw_mark();
     if request.awaits_runner() {
         sleep(backoff(runner, &request)).await;
-        let (attempt, runner) = (AttemptId { request: request.number, mark }, Label::new(runner.name()));
+        let attempt = AttemptId { request: request.number, mark };
+        let runner = Label::new(runner.name());
         queue.submit_until_decided(Action::Take { attempt, runner, lease: None }).await?;
         request = queue.read(|state| state.known_request(attempt.request)).await?;
     }
@@ -82,7 +83,8 @@ impl RemoteBuild<'_> {
     /// Looks the mark up. `cause` says why the run is not known.
     async fn find(&self, cause: &str) -> Result<Run, AttemptEnd> {
         // The time of an outage does not count: a CI system that recovers lists its runs late.
-        let (deadline, mut waited) = (self.deadline_from_now(), Duration::ZERO);
+        let deadline = self.deadline_from_now();
+        let mut waited = Duration::ZERO;
         loop {
             match self.retry(deadline, || self.runner.find(&self.build)).await {
                 Ok(Some(run)) => return Ok(run),
@@ -116,7 +118,8 @@ impl RemoteBuild<'_> {
     async fn poll(&self, run: &Run, attempt: &Attempt) -> Result<Polled, QueueError> {
         let progress = |has_started| Action::Progress { attempt: self.build.id(), run: Some(run.clone()), has_started };
         self.queue.submit_until_decided(progress(false)).await?;
-        let (mut deadline, mut has_started) = (self.deadline_from_now(), attempt.started_at.is_some());
+        let mut deadline = self.deadline_from_now();
+        let mut has_started = attempt.started_at.is_some();
         let listed_by = Instant::now() + self.runner.listing_delay();
         let (outcome, state) = loop {
             // Taken before the question: a slow answer does not prove that the build ran past its deadline.
@@ -130,7 +133,8 @@ impl RemoteBuild<'_> {
                     return Ok(Polled::Ended(AttemptEnd::new(AttemptOutcome::Lost, "the run was deleted")));
                 }
                 Ok(RunStatus::Running) if !has_started => {
-                    (deadline, has_started) = (self.deadline_from_now(), true);
+                    deadline = self.deadline_from_now();
+                    has_started = true;
                     self.queue.submit_until_decided(progress(true)).await?;
                 }
                 Ok(_) if asked_at < deadline => {}

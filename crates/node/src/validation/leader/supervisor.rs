@@ -15,7 +15,8 @@ use crate::validation::queue_handle::{QueueHandle, RETRY_PAUSE};
 
 pub(super) async fn run(queue: Arc<QueueHandle>) {
     let mut changes = queue.subscribe();
-    let (mut supervised, mut supervising) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut supervised = BTreeSet::new();
+    let mut supervising = FuturesUnordered::new();
     loop {
         match reconcile(&queue).await {
             Ok(processing) => {
@@ -38,7 +39,8 @@ pub(super) async fn run(queue: Arc<QueueHandle>) {
 
 /// Brings the ledger in line with this node's configuration. Returns the requests that have a slot.
 async fn reconcile(queue: &QueueHandle) -> Result<Vec<RequestNumber>, QueueError> {
-    let (state, slots) = (queue.state().await?, queue.settings.max_concurrent);
+    let state = queue.state().await?;
+    let slots = queue.settings.max_concurrent;
     if state.slots != slots {
         queue.submit_until_decided(Action::Configure { slots }).await?;
     }

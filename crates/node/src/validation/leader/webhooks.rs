@@ -36,7 +36,8 @@ pub(super) async fn run(queue: Arc<QueueHandle>, webhook: Arc<Webhook>, node_sta
 }
 
 async fn follow(queue: &QueueHandle, webhook: &Webhook, node_started_at: UnixNanos) -> Result<Infallible, QueueError> {
-    let (name, mut changes) = (&webhook.options.name, queue.subscribe());
+    let name = &webhook.options.name;
+    let mut changes = queue.subscribe();
     let mut stored = queue.read(|state| state.webhook(name)).await?;
     let mut backlog = Backlog::after(match stored {
         Some(cursor) => cursor,

@@ -42,7 +42,9 @@ async fn changed(queue: &QueueHandle, request: &Request) -> Result<(), QueueErro
 
 /// Waits until an attempt is over unless its worker reports.
 async fn timeout_of(queue: &QueueHandle, open: Option<&Attempt>) -> AttemptEnd {
-    let (since, lease, deadline) = (Instant::now(), queue.settings.lease, queue.settings.deadline);
+    let since = Instant::now();
+    let lease = queue.settings.lease;
+    let deadline = queue.settings.deadline;
     let end = |outcome, cause: &str, time: Duration| AttemptEnd::new(outcome, &format!("{cause} {} s", time.as_secs()));
     let Some(attempt) = open else {
         sleep(deadline).await;

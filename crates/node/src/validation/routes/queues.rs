@@ -37,7 +37,8 @@ pub(super) async fn list_queues(
     reading: TaggedReading,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
-    let (limit, after) = (paging.limit(), paging.after(List::Queues, |name| QueueName::parse(name).ok())?);
+    let limit = paging.limit();
+    let after = paging.after(List::Queues, |name| QueueName::parse(name).ok())?;
     let queues: Vec<_> =
         app.queues.of(&reading.tenant).filter(|queue| Some(&queue.settings.name) > after.as_ref()).collect();
     let mut items = Vec::new();

@@ -37,7 +37,8 @@ pub(super) async fn list_requests(
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let before = paging.after(List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
-    let (name, limit) = (&queue.settings.name, paging.limit());
+    let name = &queue.settings.name;
+    let limit = paging.limit();
     let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));

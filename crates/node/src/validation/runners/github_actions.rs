@@ -90,7 +90,8 @@ impl GithubActions {
     }
 
     async fn jobs(&self, run: &Run) -> Result<Vec<Job>, RunnerError> {
-        let (mut next, mut jobs) = (Some(self.path(&format!("runs/{}/jobs?per_page=100", run.id))), Vec::new());
+        let mut next = Some(self.path(&format!("runs/{}/jobs?per_page=100", run.id)));
+        let mut jobs = Vec::new();
         for _ in 0..PAGES_MAX {
             let Some(page) = self.client.next_page::<JobPage>(&mut next).await? else { break };
             jobs.extend(page.jobs);
@@ -132,7 +133,8 @@ impl Runner for GithubActions {
             "stovepipe_queue": build.queue.as_str(),
             "stovepipe_metadata": json!(build.metadata).to_string(),
         });
-        let (path, reference) = (self.workflow_path("/dispatches"), &self.options.reference);
+        let path = self.workflow_path("/dispatches");
+        let reference = &self.options.reference;
         let body = json!({"ref": reference, "inputs": inputs, RUN_DETAILS: true});
         let mut answer = self.client.send(&path, Call::Post(&body)).await?;
         if answer.status.is_client_error() && error_message(&answer).contains(RUN_DETAILS) {

@@ -16,7 +16,8 @@ pub(super) fn check(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Res
 fn check_names(queues: &[QueueOptions]) -> Result<(), String> {
     let mut by_name = BTreeMap::<_, Vec<&QueueOptions>>::new();
     for queue in queues {
-        let (name, tenant) = (queue.settings.name.as_str(), &queue.settings.tenant);
+        let name = queue.settings.name.as_str();
+        let tenant = &queue.settings.tenant;
         let namesakes = by_name.entry(name).or_default();
         for QueueOptions { settings: other, .. } in &*namesakes {
             if other.tenant == *tenant {

@@ -39,7 +39,8 @@ fn has_credentials(location: &str) -> bool {
 
 /// A repository at a forge. If that may have a host before it or a page after it, the `location` has to confirm the name.
 pub(super) fn repository(text: &str, location: &str) -> Result<String, &'static str> {
-    let (name, of_location) = (RepositoryName::new(text), RepositoryName::new(location));
+    let name = RepositoryName::new(text);
+    let of_location = RepositoryName::new(location);
     let is_confirmed = name.may_mean(&of_location);
     let parts: Vec<&str> = name.as_str().split('/').collect();
     let is_plain = text.trim().trim_matches('/').eq_ignore_ascii_case(name.as_str());

@@ -33,7 +33,8 @@ pub(super) fn histories_of_commit(
 }
 
 pub(super) fn history(queue: &QueueName, request: &Request) -> RequestHistory {
-    let (request_id, mut events) = (request.number.id(queue), events(request));
+    let request_id = request.number.id(queue);
+    let mut events = events(request);
     for (position, event) in (1..).zip(&mut events) {
         // The padding makes ids sort as texts.
         event.event_id = format!("{request_id}/{position:03}");

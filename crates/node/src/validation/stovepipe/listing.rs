@@ -55,7 +55,8 @@ impl<'a> Listing<'a> {
             Some(before) => before,
             None => self.end_of_window(ledger, latest)?,
         };
-        let (mut page, mut last) = (ListResponse::default(), end);
+        let mut page = ListResponse::default();
+        let mut last = end;
         for request in ledger.requests_before(&self.queue.tenant, state.name, end) {
             let request = request?;
             if millis(request.accepted_at) < self.accepted_ms.start {

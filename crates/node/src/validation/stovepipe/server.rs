@@ -99,7 +99,8 @@ async fn serve_connection(stream: Box<dyn Stream>, router: Router, mut stopping:
         .initial_stream_window_size(WINDOW_BYTES)
         .serve_connection(TokioIo::new(stream), service);
     let mut connection = pin!(connection);
-    let (mut idle_max, mut closing_max) = (FIRST_CALL_MAX, UNUSED_CLOSING_MAX);
+    let mut idle_max = FIRST_CALL_MAX;
+    let mut closing_max = UNUSED_CLOSING_MAX;
     loop {
         // A call that has arrived is noticed before the connection is closed, so that it has time to finish.
         tokio::select! {

@@ -41,7 +41,9 @@ impl Backlog {
 
     /// Adds the events up to `latest`. Returns the number of notices that were dropped to make room.
     pub(super) async fn extend(&mut self, queue: &QueueHandle, latest: Sequence) -> Result<u64, LedgerError> {
-        let (older, mut sequence, mut dropped) = (std::mem::take(&mut self.waiting), latest, 0);
+        let older = std::mem::take(&mut self.waiting);
+        let mut sequence = latest;
+        let mut dropped = 0;
         while sequence > self.read_up_to {
             let event = queue.event(sequence)?;
             if !event.notices.is_empty() {

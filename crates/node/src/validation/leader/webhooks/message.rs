@@ -86,7 +86,8 @@ fn commits_between(
 ) -> Result<(Vec<Value>, bool), LedgerError> {
     let green = green.map(|green| state.position(green)).transpose()?.flatten();
     let Some((green, last)) = green.zip(state.position(last)?) else { return Ok((Vec::new(), false)) };
-    let (mut positions, mut commits) = ((green.next().number()..=last.number()).rev(), Vec::new());
+    let mut positions = (green.next().number()..=last.number()).rev();
+    let mut commits = Vec::new();
     for position in positions.by_ref().take(COMMITS_MAX) {
         commits.extend(state.commit(LinePosition::new(position))?.map(|commit| {
             json!({"commit": commit.id.as_str(), "title": commit.title.as_str(), "author": commit.author.as_str()})

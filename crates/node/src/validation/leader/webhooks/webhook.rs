@@ -90,7 +90,8 @@ impl Webhook {
 
     /// Posts a message until the receiver accepts it, or it is given up.
     pub(super) async fn deliver(&self, message: &Message) {
-        let (since, mut backoff) = (Instant::now(), BACKOFF_MIN);
+        let since = Instant::now();
+        let mut backoff = BACKOFF_MIN;
         while let Err(error) = self.post(message).await {
             self.failed.fetch_add(1, Ordering::Relaxed);
             if since.elapsed() >= RETRY_TIME_MAX {

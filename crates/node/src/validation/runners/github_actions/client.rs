@@ -126,7 +126,8 @@ pub(super) fn successful(answer: &Answer) -> Result<(), RunnerError> {
     if answer.status.is_success() {
         return Ok(());
     }
-    let (status, message) = (answer.status.as_u16(), error_message(answer));
+    let status = answer.status.as_u16();
+    let message = error_message(answer);
     let reason = if message.is_empty() { answer.status.canonical_reason().unwrap_or_default() } else { &message };
     let cause = format!("GitHub answered {status} ({reason})");
     let hint = match status {
