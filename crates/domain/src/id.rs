@@ -10,10 +10,7 @@ use crate::newtype::{hex_id, text_newtype};
 pub enum TextRule {
     /// Too short or too long, counted in bytes of UTF-8.
     #[error("must be 1 to {max} bytes of UTF-8, and is {actual}")]
-    Length {
-        max: usize,
-        actual: usize,
-    },
+    Length { max: usize, actual: usize },
     /// A control character (Unicode category Cc).
     #[error("must not contain control characters; there is U+{code:04X} at byte {at}")]
     Control {

@@ -347,9 +347,7 @@ pub enum EngineError {
     InUse,
     /// Stored bytes are corrupt; other data may still be readable.
     #[error("damaged data: {detail}")]
-    Damaged {
-        detail: String,
-    },
+    Damaged { detail: String },
     #[error("disk: {0}")]
     Io(#[source] io::Error),
 }

@@ -59,10 +59,7 @@ pub enum LedgerError {
     Text(plimsoll_domain::ledger::Digest),
     /// Rows of the state contradict each other, or their keys.
     #[error("the state of tenant {tenant} is damaged: {what}")]
-    State {
-        tenant: plimsoll_domain::id::TenantId,
-        what: &'static str,
-    },
+    State { tenant: plimsoll_domain::id::TenantId, what: &'static str },
     /// An earlier write failed, or the copy was closed: it has to be reopened.
     #[error("this node's copy of the ledger has failed or is closed: restart the node")]
     Closed,

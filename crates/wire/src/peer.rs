@@ -73,10 +73,7 @@ pub enum FrameError {
     CutShort,
     /// Of another version, or no frame at all.
     #[error("a frame of format {format} and schema {schema}, which is not spoken here")]
-    Unknown {
-        format: u8,
-        schema: u8,
-    },
+    Unknown { format: u8, schema: u8 },
     /// The body is not of its schema.
     #[error("the frame's body cannot be read: {0}")]
     Body(#[from] bincode::error::DecodeError),

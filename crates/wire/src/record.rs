@@ -36,10 +36,7 @@ pub enum RecordError {
     Truncated(usize),
     /// Written by a newer version, or damaged.
     #[error("the record has format {format} and schema {schema}, which this version does not read")]
-    Unknown {
-        format: u8,
-        schema: u8,
-    },
+    Unknown { format: u8, schema: u8 },
     /// The body is not of its schema.
     #[error("the record's body cannot be read: {0}")]
     Body(#[from] bincode::error::DecodeError),

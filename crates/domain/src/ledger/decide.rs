@@ -13,7 +13,9 @@ pub enum Decision {
     /// The command takes effect once this event is committed.
     Event(Event),
     /// The command changes nothing: it is a retry, or the state is already as requested. An existing event answers it.
-    Done { by: Sequence },
+    Done {
+        by: Sequence,
+    },
     Refused(Refusal),
 }
 

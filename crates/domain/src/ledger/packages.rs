@@ -55,7 +55,10 @@ pub enum Event {
         provenance: Texts,
     },
     /// It is kept longer than before, or not any more.
-    RetentionChanged { package: PackageId, change: Retention },
+    RetentionChanged {
+        package: PackageId,
+        change: Retention,
+    },
     /// Files of an expired package are gone; with the last of them, the package.
     FilesDropped {
         package: PackageId,

@@ -40,10 +40,7 @@ pub enum Text {
     /// The text itself.
     Within(Arc<str>),
     /// A text longer than [`TEXT_WITHIN_BYTES_MAX`], which is kept apart.
-    Apart {
-        digest: Digest,
-        bytes: u64,
-    },
+    Apart { digest: Digest, bytes: u64 },
 }
 
 impl Text {

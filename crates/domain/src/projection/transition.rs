@@ -108,14 +108,10 @@ pub enum Rule {
     #[error(transparent)]
     Text(#[from] TextRule),
     #[error("must have at most {PRODUCED_REFS_MAX} items, and has {actual}")]
-    TooMany {
-        actual: usize,
-    },
+    TooMany { actual: usize },
     /// More text than allowed.
     #[error("must have at most {REFS_TEXT_BYTES_MAX} bytes of text together, and has {actual}")]
-    TooMuchText {
-        actual: usize,
-    },
+    TooMuchText { actual: usize },
     #[error("must be 1 to {NUMBER_MAX}, and is {actual}")]
     Number { actual: u64 },
     #[error("must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]

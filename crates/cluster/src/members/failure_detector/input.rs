@@ -35,7 +35,10 @@ impl Identity for SwimId {
 /// An event for the failure detector's queue.
 pub(crate) enum Input {
     /// A handshake has succeeded.
-    Met { node: NodeId, generation: u64 },
+    Met {
+        node: NodeId,
+        generation: u64,
+    },
     /// Datagrams have arrived. If they came in a request, with its sender and the channel for the response.
     Received(Datagrams, Option<(NodeId, oneshot::Sender<Datagrams>)>),
     Due(Due),

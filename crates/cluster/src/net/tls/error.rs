@@ -17,17 +17,11 @@ pub enum TlsError {
         "cannot read {}: {source}. A TLS directory holds ca.pem, node.pem and node.key: make one with `plimsoll tls \
          node`", path.display()
     )]
-    Read {
-        path: PathBuf,
-        source: io::Error,
-    },
+    Read { path: PathBuf, source: io::Error },
     #[error("{} is longer than 1 MiB: it is not a file of certificates", path.display())]
     TooLong { path: PathBuf },
     #[error("{} is not PEM: {source}. Copy it again from where it was made", path.display())]
-    Pem {
-        path: PathBuf,
-        source: pem::Error,
-    },
+    Pem { path: PathBuf, source: pem::Error },
     #[error("{} holds no certificate: a section that begins with BEGIN CERTIFICATE is needed", path.display())]
     NoCertificate { path: PathBuf },
     /// A PEM block is not a valid certificate.
@@ -57,10 +51,7 @@ pub enum TlsError {
         "the key in {} is not the key of the certificate in {}: put the two files in place that were made together",
         key.display(), certificate.display()
     )]
-    KeyMismatch {
-        certificate: PathBuf,
-        key: PathBuf,
-    },
+    KeyMismatch { certificate: PathBuf, key: PathBuf },
     /// The node's certificate has expired.
     #[error("the certificate in {} expired at {not_after}: make a new one with `plimsoll tls node`", path.display())]
     Expired {
@@ -83,10 +74,7 @@ pub enum TlsError {
         "the certificate in {} is signed by none of the CAs in {}: no peer would accept it. Make it with the \
          cluster's CA, or add that CA's certificate to the file", certificate.display(), authorities.display()
     )]
-    ForeignCa {
-        certificate: PathBuf,
-        authorities: PathBuf,
-    },
+    ForeignCa { certificate: PathBuf, authorities: PathBuf },
     /// The node's certificate is unfit in another way: say, it is not for both servers and clients.
     #[error("the certificate in {} cannot be used: {source}. Make one with `plimsoll tls node`", path.display())]
     Unfit {

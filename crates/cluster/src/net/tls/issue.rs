@@ -58,15 +58,11 @@ pub enum IssueError {
     CommonName,
     /// Too few days or too many.
     #[error("a certificate is valid for 1 to 36500 days, not {days}")]
-    Days {
-        days: u32,
-    },
+    Days { days: u32 },
     #[error("a node's certificate needs a host: the name or the address its peers reach it by")]
     NoHosts,
     #[error("a node's certificate has at most 64 hosts, not {count}")]
-    TooManyHosts {
-        count: usize,
-    },
+    TooManyHosts { count: usize },
     /// A host is neither an IP address nor a DNS name.
     #[error("{host:?} is neither an IP address nor a DNS name: give it without port, brackets or wildcard")]
     Host { host: String },

@@ -22,11 +22,7 @@ pub enum Command {
     /// Creates or replaces a directive.
     Put { id: DirectiveId, content: Content, expected: Expected },
     /// Changes some fields of a directive.
-    Patch {
-        id: DirectiveId,
-        patch: Patch,
-        expected: Expected,
-    },
+    Patch { id: DirectiveId, patch: Patch, expected: Expected },
     /// Retires a directive. Its revisions stay.
     Retire { id: DirectiveId, expected: Expected },
     /// Reports the state of a pull request that a directive has named. Older versions know its event.

@@ -41,7 +41,10 @@ pub enum Command {
         version: Version,
         manifest: Manifest,
     },
-    ChangeRetention { package: PackageId, change: Retention },
+    ChangeRetention {
+        package: PackageId,
+        change: Retention,
+    },
     /// Deletes a package, regardless of its expiry time.
     Delete(PackageId),
     /// Drops files of an expired package.

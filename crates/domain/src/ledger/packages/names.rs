@@ -120,10 +120,7 @@ pub enum TextsRule {
     #[error("has an entry whose name {0}")]
     Name(TextRule),
     #[error("has an entry {name:?} whose text {rule}")]
-    Text {
-        name: String,
-        rule: TextRule,
-    },
+    Text { name: String, rule: TextRule },
 }
 
 /// Checks a text of several lines, as the message of a commit is one.

@@ -94,10 +94,7 @@ pub struct Finalized {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Retention {
     /// It is kept until later.
-    Extended {
-        expires_at: UnixNanos,
-        reason: Reason,
-    },
+    Extended { expires_at: UnixNanos, reason: Reason },
     /// It is put on hold, and does not expire.
     Held(Reason),
     /// The hold is released, and the expiry time applies again.
@@ -108,10 +105,7 @@ pub enum Retention {
         files_until: UnixNanos,
     },
     /// It had expired, and is kept again.
-    Restored {
-        expires_at: UnixNanos,
-        reason: Reason,
-    },
+    Restored { expires_at: UnixNanos, reason: Reason },
 }
 
 /// The tombstone of a deleted package.

@@ -56,19 +56,13 @@ pub enum Action {
         has_started: bool,
     },
     /// Ends an attempt.
-    Finish {
-        attempt: AttemptId,
-        end: AttemptEnd,
-    },
+    Finish { attempt: AttemptId, end: AttemptEnd },
     /// Records why the branch cannot be read, or that it can be read again.
     ReportSource(Option<Label>),
     /// Records the result of moving the promoted ref.
     ReportPromotion(Promotion),
     /// Records that a webhook is done with the queue's events up to one.
-    AdvanceWebhook {
-        webhook: Label,
-        up_to: Sequence,
-    },
+    AdvanceWebhook { webhook: Label, up_to: Sequence },
 }
 
 /// Names an attempt within its queue.

@@ -67,7 +67,10 @@ pub enum Question {
         text: Digest,
     },
     /// Commands that clients gave to another node. For the leader.
-    Commands { ledger: LedgerId, commands: Vec<Command> },
+    Commands {
+        ledger: LedgerId,
+        commands: Vec<Command>,
+    },
     /// Up to where must a read have applied the log, to see all that was answered before now? For the leader.
     ReadFrom(LedgerId),
     /// Asks for the latest event number of each tenant.

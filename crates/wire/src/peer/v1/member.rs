@@ -57,7 +57,9 @@ pub type Refusal = HelloRefusal;
 /// Why a handshake is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HelloRefusal {
-    OtherCluster { cluster: String },
+    OtherCluster {
+        cluster: String,
+    },
     NoCommonVersion {
         /// The oldest version that the peer speaks.
         oldest: u16,
