@@ -23,6 +23,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-cli", &["plimsoll-client", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     ("plimsoll-tests", &["plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
+    ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-tidy", &[]),
 ];
@@ -93,6 +94,31 @@ fn each_borrowed_type_stays_behind_one_module() {
                 found.push(format!("{path} names {word}"));
             }
         }
+    }
+    assert_eq!(found, Vec::<String>::new());
+}
+
+#[test]
+fn the_http_layer_of_the_node_names_no_product() {
+    let products = [
+        "backup",
+        "cluster",
+        "console",
+        "directives",
+        "environments",
+        "forges",
+        "packages",
+        "projections",
+        "routes",
+        "validation",
+        "whereabouts",
+    ];
+    let mut found = Vec::new();
+    let files = crate::tidy::tracked(&["rs"]).into_iter();
+    for path in files.filter(|path| path.starts_with("crates/node/src/http/") && !path.contains("tests")) {
+        let text = fs::read_to_string(root().join(&path)).unwrap();
+        let names = |product: &&&str| text.lines().any(|line| names_path(line, &format!("crate::{product}")));
+        found.extend(products.iter().filter(names).map(|product| format!("{path} names {product}")));
     }
     assert_eq!(found, Vec::<String>::new());
 }

@@ -139,3 +139,29 @@ fn every_link_leads_to_a_file_and_a_heading() {
     }
     assert_eq!(broken, Vec::<String>::new());
 }
+
+/// Messages, `--help`, alerts and comments name pages by their path from the root.
+#[test]
+fn every_page_that_the_source_names_exists_with_its_heading() {
+    let folders = ["guides", "operate", "reference", "internals", "decisions"];
+    let is_in_path = |letter: char| letter.is_ascii_alphanumeric() || "/._-#".contains(letter);
+    let mut broken = Vec::new();
+    for path in tracked(&["rs", "yml", "yaml", "json", "toml", "sh", "py", "ts", "js", "service", "txt"]) {
+        let text = fs::read_to_string(root().join(&path)).unwrap();
+        // Tests of packages make up files in a folder `docs`.
+        let is_test = path.starts_with("tests/") || path.contains("/tests");
+        for (at, _) in text.match_indices("docs/") {
+            let link = text[at..].split(|letter| !is_in_path(letter)).next().unwrap().trim_end_matches('.');
+            let (page, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let is_of_manual = !is_test || folders.iter().any(|folder| page.starts_with(&format!("docs/{folder}/")));
+            if !page.ends_with(".md") || !is_of_manual {
+                continue;
+            }
+            let page = root().join(page);
+            if !page.exists() || !anchor.is_empty() && !anchors(&page).contains(anchor) {
+                broken.push(format!("{path}: {link}"));
+            }
+        }
+    }
+    assert_eq!(broken, Vec::<String>::new());
+}

@@ -12,9 +12,11 @@ use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
 const TEST_THREADS_MIN: usize = 6;
 
 /// A script that runs the program `$0` with a tmpfs as its temporary folder.
-const IN_MEMORY: &str = r#"export TMPDIR="$(mktemp -d)"
-trap 'umount --lazy "$TMPDIR"; rmdir "$TMPDIR"' EXIT
-mount -t tmpfs tmpfs "$TMPDIR" && "$0""#;
+const IN_MEMORY: &str = concat!(
+    r#"export TMPDIR="$(mktemp -d)"; "#,
+    r#"trap 'umount --lazy "$TMPDIR"; rmdir "$TMPDIR"' EXIT; "#,
+    r#"mount -t tmpfs tmpfs "$TMPDIR" && "$0""#,
+);
 
 /// A test program that a later step runs.
 struct Suite {
