@@ -128,7 +128,17 @@ fn the_retry_of_a_failed_build_waits_for_another_machine_that_is_busy() {
     assert_eq!(take_as("broken/1", 2).json()["attempt"], 1);
     trunk.post("/requests/2/attempts/1/finish", &json!({"lease": lease(2), "outcome": "failed"}));
 
-    assert_eq!(take_as("broken/1", 3).status, 204);
-    trunk.post("/requests/1/attempts/1/finish", &json!({"lease": lease(1), "outcome": "succeeded"}));
+    let long_poll = || {
+        let headers = [("content-type", "application/json"), ("prefer", "wait=50")];
+        let body = json!({"lease": lease(3), "worker": "broken/1"}).to_string();
+        trunk.node().send("POST", &format!("{QUEUE}/take"), &headers, body.as_bytes())
+    };
+    thread::scope(|scope| {
+        let of_broken = scope.spawn(long_poll);
+        // Its head start of two seconds is over by then.
+        thread::sleep(std::time::Duration::from_secs(4));
+        trunk.post("/requests/1/attempts/1/finish", &json!({"lease": lease(1), "outcome": "succeeded"}));
+        assert_eq!(of_broken.join().unwrap().status, 204);
+    });
     assert_eq!(take_as("sound/1", 4).json()["attempt"], 2);
 }

@@ -96,7 +96,8 @@ impl Worker<'_> {
             }
             let is_head_start = Instant::now() < others_first_until;
             // A machine that is busy now will ask for work when its build ends.
-            let others_go_first = is_head_start || requests.iter().any(|request| is_built_elsewhere(request, name));
+            let is_other_busy = requests.iter().any(|request| is_built_elsewhere(request, name));
+            let others_go_first = is_head_start || is_other_busy;
             let may_take = |request: &Request| !(others_go_first && has_failed_at(request, name));
             if let Some(request) = requests.iter().find(|request| request.awaits_runner() && may_take(request)) {
                 let attempt = AttemptId { request: request.number, mark: queue.ledger.draw_mark() };
@@ -112,7 +113,8 @@ impl Worker<'_> {
             tokio::select! {
                 biased;
                 () = queue.stopped() => return Ok(None),
-                () = changes.next() => has_waited = !has_work,
+                // When a busy machine is done, this worker has to ask again, which gives that one its head start.
+                () = changes.next() => has_waited = !has_work || is_other_busy,
                 () = sleep_until(others_first_until), if has_work && is_head_start => {}
                 () = sleep_until(until) => return Ok(None),
             }
