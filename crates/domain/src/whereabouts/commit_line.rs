@@ -28,7 +28,13 @@ pub struct CommitLine {
 
 /// The commits at which a change has entered a line and left it, in turn. It has at least one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Presence(Vec<LineCommit>);
+pub struct Presence(Vec<Turn>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Turn {
+    commit: LineCommit,
+    has_change: bool,
+}
 
 impl CommitLine {
     /// Takes commits with consecutive positions, oldest first.
@@ -59,18 +65,23 @@ impl CommitLine {
         carried: &BTreeMap<LinePosition, bool>,
         merges_it: impl Fn(&LineCommit) -> bool,
     ) -> Option<Presence> {
-        let start = self.commits.partition_point(|commit| Some(commit.position) < merged_at);
-        let mut turns: Vec<usize> = Vec::new();
+        let start = self.commits.partition_point(|commit| merged_at.is_some_and(|at| commit.position < at));
+        let mut turns = Vec::new();
+        let mut latest_turn = None;
+        let mut was_present = false;
         for (index, commit) in self.commits.iter().enumerate().skip(start) {
-            let was_present = !turns.len().is_multiple_of(2);
             let is_present = match carried.get(&commit.position) {
                 Some(has_it) => *has_it,
-                None if turns.last().is_some_and(|latest| self.is_revert_of(index, *latest)) => !was_present,
+                None if latest_turn.is_some_and(|latest| self.is_revert_of(index, latest)) => !was_present,
                 None => was_present || Some(commit.position) == merged_at || merges_it(commit),
             };
-            turns.extend((is_present != was_present).then_some(index));
+            if is_present != was_present {
+                turns.push(Turn { commit: commit.clone(), has_change: is_present });
+                latest_turn = Some(index);
+                was_present = is_present;
+            }
         }
-        (!turns.is_empty()).then(|| Presence(turns.into_iter().map(|index| self.commits[index].clone()).collect()))
+        (!turns.is_empty()).then_some(Presence(turns))
     }
 
     /// Of several commits with the title that a revert quotes, it reverts the newest.
@@ -84,27 +95,27 @@ impl CommitLine {
 impl Presence {
     /// Each commit, with whether it has the change.
     pub fn turns(&self) -> impl Iterator<Item = (&LineCommit, bool)> {
-        self.0.iter().zip([true, false].into_iter().cycle())
+        self.0.iter().map(|turn| (&turn.commit, turn.has_change))
     }
 
     /// The commit that first merged the change.
     pub fn first(&self) -> &LineCommit {
-        &self.0[0]
+        &self.0[0].commit
     }
 
     /// The commit that last merged or reverted it.
     pub fn last(&self) -> &LineCommit {
-        &self.0[self.0.len() - 1]
+        &self.0[self.0.len() - 1].commit
     }
 
     /// Whether the head lacks it.
-    pub const fn is_reverted(&self) -> bool {
-        self.0.len().is_multiple_of(2)
+    pub fn is_reverted(&self) -> bool {
+        self.0.last().is_some_and(|turn| !turn.has_change)
     }
 
     /// Whether the commit at a position has the change.
     pub fn is_at(&self, position: LinePosition) -> bool {
-        !self.0.partition_point(|turn| turn.position <= position).is_multiple_of(2)
+        self.0.iter().rfind(|turn| turn.commit.position <= position).is_some_and(|turn| turn.has_change)
     }
 }
 

@@ -91,7 +91,7 @@ impl<'a> Branches<'a> {
         }
         let id = self.change.pull_request.as_ref().filter(|_| is_own);
         let merges_it = |commit: &LineCommit| {
-            Some(commit.committed_at) >= self.open_at
+            self.open_at.is_none_or(|open_at| commit.committed_at >= open_at)
                 && id.is_some_and(|id| mentions(commit.title.as_str()).any(|mention| id.is_meant_by(mention)))
         };
         let land = |state: &LocalState<'_>, line: &Arc<CommitLine>| {
@@ -163,7 +163,9 @@ fn validation(
     let red = queue.last_validated.clone().filter(|last| last.position >= from);
     let mut candidates = Vec::from_iter(red.as_ref().map(|red| red.commit.clone()));
     for request in state.known_requests(&[&queue.processing[..], &queue.waiting].concat())? {
-        candidates.extend((state.position(&request.commit)? >= Some(from)).then_some(request.commit));
+        if state.position(&request.commit)?.is_some_and(|position| position >= from) {
+            candidates.push(request.commit);
+        }
     }
     let Some(commit) = candidates.first().or(queue.head()).cloned() else { return Ok(None) };
     let why = validation::why(state, &commit, None)?;

@@ -52,7 +52,7 @@ fn updated(known: &Arc<CommitLine>, state: &LocalState<'_>) -> Result<Arc<Commit
     for position in (line.first.number()..=line.last.number()).rev().map(LinePosition::new) {
         let Some(Commit { id, title, committed_at, .. }) = state.commit(position)? else { break };
         let is_known = known.find(id.as_str()).is_some_and(|known| known.position == position);
-        if is_known && oldest <= Some(line.first) {
+        if is_known && oldest.is_none_or(|oldest| oldest <= line.first) {
             let older = known.commits().iter().rev().filter(|older| (line.first..=position).contains(&older.position));
             commits.extend(older.cloned());
             break;
