@@ -3,7 +3,7 @@
 //! Inside, hosts have names, `n1` and so on, and turmoil carries what they say. Outside, in what nodes tell each other, node
 //! `n` is at `127.0.0.n`: without certificates a peer port must be a loopback address.
 
-mod loss_and_delay;
+mod loss_and_bandwidth;
 mod lossy_stream;
 
 use std::io;
@@ -12,7 +12,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use plimsoll_node::platform::{Connecting, Connector, Listener, Stream};
 use turmoil::net::{TcpListener, TcpStream};
 
-pub use loss_and_delay::{Traffic, Weather};
+pub use loss_and_bandwidth::{Traffic, Weather};
 pub use lossy_stream::Shaped;
 
 /// Where clients connect.

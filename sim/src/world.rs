@@ -2,11 +2,11 @@
 
 mod faults_of_run;
 mod judge;
+mod link_latency;
 mod meter;
 mod operator;
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -22,7 +22,6 @@ use crate::host::Host;
 use crate::invariants::{Run, broken, green, is_retired};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
-use crate::scenario::{Link, Scenario};
 use crate::trace::set_now;
 use crate::validation::Queues;
 use crate::verdict::{Broken, Verdict};
@@ -30,6 +29,7 @@ use crate::votes::{Vote, counted};
 use crate::workload::Clients;
 use faults_of_run::FaultInjector;
 use judge::Judge;
+use link_latency::{Distances, LATENCY_MIN};
 use meter::Meter;
 
 /// When simulated time begins.
@@ -37,9 +37,6 @@ const EPOCH: Duration = Duration::from_secs(1_776_000_000);
 
 /// One turn of the world: when a message arrives is no finer than this. Timers are.
 const TICK: Duration = Duration::from_millis(2);
-
-/// The least time a message takes.
-const LATENCY_MIN: Duration = Duration::from_millis(1);
 
 /// Segments that may wait on a connection.
 const TCP_CAPACITY: usize = 4_096;
@@ -166,38 +163,6 @@ fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queu
         hosts.push(host);
     }
     Ok(Arc::new(hosts))
-}
-
-/// The network distances between hosts.
-struct Distances {
-    /// Names of hosts, and the node each is near.
-    names: Vec<(String, u8)>,
-    regions: Vec<String>,
-    weather: Weather,
-}
-
-impl Distances {
-    fn region(&self, node: u8) -> &str {
-        &self.regions[usize::from(node) - 1]
-    }
-
-    fn set_all(&self, sim: &Sim<'_>, scenario: &Scenario) {
-        for (at, (one, near_one)) in self.names.iter().enumerate() {
-            for (other, near_other) in &self.names[at + 1..] {
-                let link = scenario.links.of(self.region(*near_one), self.region(*near_other));
-                self.set(sim, one, other, link);
-            }
-        }
-    }
-
-    /// Messages between two hosts travel so from now on.
-    fn set(&self, sim: &Sim<'_>, one: &str, other: &str, link: Link) {
-        let latency = link.latency.max(LATENCY_MIN);
-        sim.set_link_latency(one, other, latency);
-        sim.set_link_max_message_latency(one, other, latency + link.jitter);
-        let address = |name: &str| -> IpAddr { sim.lookup(name) };
-        self.weather.set(address(one), address(other), link);
-    }
 }
 
 fn judged(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use turmoil::Sim;
 
-use super::Distances;
+use super::link_latency::Distances;
 use crate::disk::Disk;
 use crate::faults::{Event, Fault};
 use crate::host::{Host, SYNC_MS};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use turmoil::Sim;
 
-use super::Distances;
+use super::link_latency::Distances;
 use crate::net::{Traffic, Weather, host_of};
 use crate::scenario::Scenario;
 

@@ -7,6 +7,7 @@ mod command;
 mod environment;
 mod fold;
 mod judge;
+mod retained_packages;
 #[cfg(test)]
 mod tests;
 

@@ -18,6 +18,7 @@ mod judge;
 mod link;
 mod names;
 mod package;
+mod path_collisions;
 mod relative_path;
 mod retention;
 mod upload;

@@ -20,6 +20,7 @@ mod names;
 mod queue;
 mod queue_state;
 mod request;
+mod retries;
 mod row;
 mod scheduling;
 mod why;

@@ -3,14 +3,12 @@
 use super::Event;
 use super::command::{Command, Target};
 use super::environment::{DeployedPackage, Deployment, Environment};
+use super::retained_packages::retained;
 use crate::ledger::event::{EventBody, Origin};
 use crate::ledger::numbers::Sequence;
-use crate::ledger::packages::{PackageId, Subject};
+use crate::ledger::packages::Subject;
 use crate::ledger::rows::{self, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
-
-/// How many packages are retained besides the one that runs.
-const EARLIER_PACKAGES: usize = 2;
 
 /// Judges a command, whose event would have this number and origin.
 pub(in crate::ledger) fn judge<State: Rows>(
@@ -63,10 +61,4 @@ fn resolve<State: Rows>(state: &State, target: &Target) -> Result<Resolved, Stat
     let Some(finalized) = package.finalized else { return Ok(Err(Refusal::PackageOpen)) };
     let deployed = DeployedPackage { id, name: package.name, manifest_digest: finalized.manifest_digest };
     Ok(Ok((Some(deployed), package.subject)))
-}
-
-/// A package counts once, so going back and forth between two does not release the third.
-fn retained(running: Option<PackageId>, before: Option<Vec<PackageId>>) -> Vec<PackageId> {
-    let earlier = before.into_iter().flatten().filter(|package| Some(*package) != running);
-    running.into_iter().chain(earlier.take(EARLIER_PACKAGES)).collect()
 }

@@ -3,12 +3,13 @@
 use super::command::Command;
 use super::file::File;
 use super::names::PackageId;
-use super::package::{Manifest, PACKAGE_FILES_MAX, Package};
+use super::package::{Manifest, Package};
+use super::path_collisions::path_refusal;
 use super::relative_path::RelativePath;
 use super::{Event, blob_uses, deletion, dropping, retention, upload_rules};
 use crate::ledger::event::EventBody;
 use crate::ledger::numbers::{Sequence, Version};
-use crate::ledger::rows::{self, PathUse, Rows};
+use crate::ledger::rows::{self, Rows};
 use crate::ledger::ruling::{Refusal, Ruling, Times};
 
 /// Judges a command, whose event would be this one.
@@ -113,33 +114,4 @@ pub fn refusal_of_file<State: Rows>(
         Err(refusal) => Ok(Some(refusal)),
         Ok(found) => path_refusal(state, &found, path),
     }
-}
-
-/// Why a path cannot be that of another file of a package.
-fn path_refusal<State: Rows>(
-    state: &State,
-    package: &Package,
-    path: &RelativePath,
-) -> Result<Option<Refusal>, State::Error> {
-    if package.files == PACKAGE_FILES_MAX {
-        return Ok(Some(Refusal::PackageFull));
-    }
-    let compared = path.compared();
-    match rows::path_use(state, package.id, &compared)? {
-        None => {}
-        Some(PathUse::Folder) => return Ok(Some(Refusal::PathIsFolder)),
-        Some(PathUse::File) => {
-            let is_same = rows::file(state, package.id, path)?.is_some();
-            return Ok(Some(if is_same { Refusal::DuplicatePath } else { Refusal::PathInOtherCase }));
-        }
-    }
-    for folder in compared.folders() {
-        match rows::path_use(state, package.id, &folder)? {
-            Some(PathUse::File) => return Ok(Some(Refusal::FolderIsFile)),
-            // Those around it are folders too.
-            Some(PathUse::Folder) => break,
-            None => {}
-        }
-    }
-    Ok(None)
 }

@@ -1,23 +1,10 @@
-//! Requests: the validation of one commit, and how its attempts add up to a result.
-
-use std::time::Duration;
+//! Requests: the validation of one commit.
 
 use super::attempt::{Attempt, AttemptOutcome};
 use super::commit::{Colour, Verdict};
 use super::names::{CommitId, Label, RequestNumber};
 use crate::ledger::numbers::Sequence;
-use crate::planted::{self, Bug};
 use crate::timestamp::UnixNanos;
-
-/// How often an attempt that was lost or did not start is repeated.
-const REPEATS_MAX: usize = 3;
-
-/// Returned attempts do not count as repeats. This ends a request whose worker is restarted in a loop.
-const ATTEMPTS_MAX: usize = 20;
-
-/// The back-off between requests that end without a verdict. The first one is repeated at once.
-const BACKOFF_MIN: Duration = Duration::from_secs(60);
-const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 
 /// One validation of a queue at one commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,36 +129,11 @@ impl Request {
         })
     }
 
-    /// The final state that its attempts add up to; `None` if it needs another one.
-    pub(super) fn conclusion(&self) -> Option<RequestState> {
-        let is_missed = |outcome: &AttemptOutcome| matches!(outcome, AttemptOutcome::NotStarted | AttemptOutcome::Lost);
-        let is_exhausted =
-            self.outcomes().filter(is_missed).count() > REPEATS_MAX || self.attempts.len() >= ATTEMPTS_MAX;
-        match self.outcomes().next_back()? {
-            AttemptOutcome::Succeeded => Some(RequestState::Succeeded),
-            AttemptOutcome::Cancelled if planted::has(Bug::CancelledIsGreen) => Some(RequestState::Succeeded),
-            AttemptOutcome::Cancelled => Some(RequestState::Cancelled),
-            _ if self.red_builds() > 1 => Some(RequestState::Failed),
-            _ => is_exhausted.then_some(RequestState::GivenUp),
-        }
-    }
-
-    /// How long its commit gets no new request if this one ends without a verdict.
-    pub(super) fn backoff(&self) -> Duration {
-        let Some(doublings) = self.retries.checked_sub(1) else { return Duration::ZERO };
-        BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(doublings)).min(BACKOFF_MAX)
-    }
-
-    /// Whether its back-off lasts. A time further ahead than the back-off comes from a wrong clock, and is ignored.
-    pub(super) fn is_backing_off(&self, now: UnixNanos) -> bool {
-        self.retry_at.is_some_and(|at| now < at && at <= now.after(self.backoff()))
-    }
-
-    fn outcomes(&self) -> impl DoubleEndedIterator<Item = AttemptOutcome> {
+    pub(super) fn outcomes(&self) -> impl DoubleEndedIterator<Item = AttemptOutcome> {
         self.attempts.iter().filter_map(Attempt::outcome)
     }
 
-    fn red_builds(&self) -> usize {
+    pub(super) fn red_builds(&self) -> usize {
         self.outcomes().filter(|outcome| outcome.colour() == Some(Colour::Red)).count()
     }
 }
