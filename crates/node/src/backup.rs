@@ -2,4 +2,5 @@
 
 pub(crate) mod last_backup;
 pub mod restore;
+pub(crate) mod restore_marks;
 pub(crate) mod routes;

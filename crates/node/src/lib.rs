@@ -47,7 +47,6 @@ pub use deprecated::{afresh, environment};
 pub use forges::github;
 pub use http::rate_limits::Rate;
 pub use http::{access, https};
-pub use packages::bucket as shared_storage;
 pub use plimsoll_cluster::net::tls;
 pub use plimsoll_store::directory::EngineKind;
 pub use plimsoll_store::format::{Migration, Run};
@@ -56,4 +55,9 @@ pub use projections::{check_transition, export};
 /// The description of the HTTP API.
 pub mod openapi {
     pub use crate::routes::openapi_json;
+}
+
+/// An S3-compatible bucket, which stores the files of packages for all members, or backups.
+pub mod shared_storage {
+    pub use crate::packages::bucket::{BucketAddress, BucketOptions, open_bucket, open_bucket_with_checksums};
 }

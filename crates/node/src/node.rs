@@ -15,7 +15,7 @@ use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
 use crate::app::{App, Inner, RequestState};
-use crate::backup::restore;
+use crate::backup::restore_marks;
 use crate::http::access::Access;
 use crate::http::https::{self, Https};
 use crate::http::rate_limits::RateLimits;
@@ -23,6 +23,7 @@ use crate::http::server::{self, Server};
 use crate::metrics::Metrics;
 use crate::platform::{Listener, Platform};
 use crate::projections::purging;
+use crate::routes;
 use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
@@ -74,7 +75,7 @@ impl Node {
         let (files, others) = ((kept, platform.bucket, platform.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
-        let (routes, description) = crate::routes::described_routes();
+        let (router, description) = routes::described_routes();
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -85,15 +86,14 @@ impl Node {
             lacks_peer_port,
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
-            is_drill: platform.directory.as_ref().is_some_and(|directory| restore::is_drill(directory.path())),
+            is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
             rate_limits: RateLimits::new(options.rate),
             github: options.github,
             packages: options.packages,
             queues,
             indexes: start_indexes(&mut background, &projections),
-            metrics: Metrics::new(identity.node, crate::routes::measured(&description))
-                .with_webhooks(validation.webhooks),
+            metrics: Metrics::new(identity.node, routes::measured(&description)).with_webhooks(validation.webhooks),
             draining: Arc::default(),
             log_lines_lost: platform.log_lines_lost,
             stopping,
@@ -102,7 +102,7 @@ impl Node {
             requests: RequestState::default(),
         });
         start_github(&mut background, &app, identity.node, (platform.github, &platform.wall_clock));
-        let api = crate::routes::api(routes, app.clone(), &options.cors_origins, random.draw());
+        let api = routes::api(router, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,

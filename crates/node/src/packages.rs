@@ -1,7 +1,7 @@
 //! Packages: sets of files with a manifest. The rules are in `plimsoll_domain::ledger::packages`, and `plimsoll_cluster::blobs` has the
 //! bytes.
 
-pub mod bucket;
+pub(crate) mod bucket;
 pub(crate) mod expiry;
 pub(crate) mod file_quota;
 pub(crate) mod manifest;

@@ -28,6 +28,7 @@ use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::{FreeBytes, WallClock};
 use tokio::net::TcpListener;
 
+use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::http::https::{Https, HttpsListener, Protocol};
@@ -123,7 +124,7 @@ impl Platform {
     /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
-        crate::backup::restore::refuse_unfinished(&config.data_dir)?;
+        restore_marks::refuse_unfinished(&config.data_dir)?;
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
         let listener = listen(config.listen).await?;
         let https = match (&config.https_cert, &config.https_key) {
@@ -142,7 +143,7 @@ impl Platform {
         let path = directory.path().to_path_buf();
         let blobs = Blobs::open(&path.join("blobs"))
             .inspect_err(|error| tracing::error!(%error, "this node cannot store files of packages"));
-        let is_drill = crate::backup::restore::is_drill(&config.data_dir);
+        let is_drill = restore_marks::is_drill(&config.data_dir);
         if is_drill {
             tracing::warn!(
                 "this is a drill: the node runs alone, and does not push, post webhooks, build or use a bucket"

@@ -11,6 +11,7 @@ use http::{Method, Uri};
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
+use self::openapi::tagged;
 use crate::app::App;
 use crate::config::CorsOrigins;
 use crate::http::error::ApiError;
@@ -26,13 +27,13 @@ use crate::{
 pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
     let (routes, mut description) = OpenApiRouter::with_openapi(openapi::base())
         .merge(projections::routes::router())
-        .merge(directives::routes::router())
-        .merge(packages::routes::router())
-        .merge(validation::routes::router())
-        .merge(environments::routes::router())
+        .merge(tagged("directives", directives::routes::router()))
+        .merge(tagged("packages", packages::routes::router()))
+        .merge(tagged("validation", validation::routes::router()))
+        .merge(tagged("environments", environments::routes::router()))
         .merge(whereabouts::routes::router())
         .merge(forges::github::routes::router())
-        .merge(backup::routes::router())
+        .merge(tagged("backup", backup::routes::router()))
         .merge(cluster::routes::router())
         .merge(probes::router())
         .split_for_parts();

@@ -10,6 +10,7 @@
 mod branches;
 mod change;
 mod delivery;
+pub(crate) mod hint;
 mod landing;
 mod line_index;
 pub(crate) mod lookup;

@@ -1,4 +1,4 @@
-//! `plimsoll post`.
+//! `plimsoll post` and `delete`.
 
 use std::io::Read as _;
 
@@ -50,6 +50,16 @@ fn parse(text: &[u8]) -> Result<PostTransition, Problem> {
     })
 }
 
+pub(crate) async fn delete(
+    client: &Client,
+    artifact_id: &str,
+    if_match: Option<&str>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    client.delete(artifact_id, if_match).await.map_err(Failure::request(format!("retire {artifact_id:?}")))?;
+    printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -63,14 +73,4 @@ mod tests {
         assert_eq!(kind(b"{\"artifact_id\": 1}"), Kind::InvalidField);
         assert_eq!(kind(&vec![b' '; 1024 * 1024 + 1]), Kind::TooLarge);
     }
-}
-
-pub(crate) async fn delete(
-    client: &Client,
-    artifact_id: &str,
-    if_match: Option<&str>,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    client.delete(artifact_id, if_match).await.map_err(Failure::request(format!("retire {artifact_id:?}")))?;
-    printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))
 }

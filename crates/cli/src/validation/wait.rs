@@ -66,5 +66,5 @@ fn gate_of(why: ValidationWhy, arguments: &WaitArguments) -> Result<Gate<GreenCo
 fn is_explained(why: &ValidationWhy, commit: &str) -> bool {
     let covers_head = matches!(why.reason(), CommitState::NeverIngested | CommitState::Superseded);
     why.request.as_ref().is_some_and(|request| request.commit == commit)
-        || (covers_head && why.head.as_deref() == Some(commit))
+        || (covers_head && why.head.as_deref().is_none_or(|head| head == commit))
 }

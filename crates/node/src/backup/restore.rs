@@ -31,16 +31,12 @@ use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
 use plimsoll_wire::record::v1::decode_fact;
 use thiserror::Error;
 
+pub use super::restore_marks::has_store;
+use super::restore_marks::{DRILL, UNFINISHED};
 use crate::platform::system_time;
-
-/// The folder of a restore that is not complete.
-const UNFINISHED: &str = "restoring";
 
 /// A file in that folder, which shows that a restore has made it.
 const OWN_FOLDER: &str = "made-by-plimsoll-restore";
-
-/// A file in a data directory that was restored for a drill.
-const DRILL: &str = "restored-for-a-drill";
 
 /// The folders beside that of the engine. They are moved first: the engine's makes the directory a store.
 const FOLDERS: [&str; 2] = ["blobs", "ledger"];
@@ -83,31 +79,11 @@ pub enum RestoreError {
     Io(#[from] io::Error),
 }
 
-/// Whether a node has been started on a directory, or a restore into it was completed.
-#[must_use]
-pub fn has_store(path: &Path) -> bool {
-    Directory::kind_of(path).is_some()
-}
-
 /// Whether `file` is in one of the folders that a restore into `path` replaces.
 #[must_use]
 pub fn would_replace(path: &Path, file: &Path) -> bool {
     let (Ok(path), Ok(file)) = (path.canonicalize(), file.canonicalize()) else { return false };
     FOLDERS.iter().chain([&UNFINISHED]).any(|name| file.starts_with(path.join(name)))
-}
-
-/// Whether a directory was restored for a drill. A node on it has no effect outside.
-pub(crate) fn is_drill(path: &Path) -> bool {
-    path.join(DRILL).is_file()
-}
-
-/// Refuses a directory whose restore is not complete: a node would start there without data.
-pub(crate) fn refuse_unfinished(path: &Path) -> Result<(), DirectoryError> {
-    if has_store(path) || !path.join(UNFINISHED).exists() {
-        return Ok(());
-    }
-    let source = io::Error::other("`plimsoll restore` has not finished there. Repeat it, or empty the directory");
-    Err(DirectoryError::Io { path: path.to_path_buf(), source })
 }
 
 /// A restore that is under way. Its methods block on the disk.

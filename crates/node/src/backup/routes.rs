@@ -84,7 +84,7 @@ parameters! {
 /// Read the point that a backup goes up to
 ///
 /// With a quorum, the point has all earlier writes to the ledger. A node that is still catching up, or has no ledger, answers 503.
-#[utoipa::path(get, path = "/backup", tag = "backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
+#[utoipa::path(get, path = "/backup", responses((status = 200, description = "The point.", body = BackupPoint), OfBackup))]
 async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Response, ApiError> {
     if app.is_drill {
         let detail =
@@ -142,7 +142,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/backup/facts",
-    tag = "backup",
     params(FactsAtPoint, AfterCursor),
     responses(
         (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
@@ -168,7 +167,6 @@ async fn get_backup_facts(
 #[utoipa::path(
     get,
     path = "/backup/events",
-    tag = "backup",
     params(TenantAtPoint, AfterCursor),
     responses(
         (status = 200, description = "The cursor in 8 bytes, big-endian, and then the records.", body = String, content_type = "application/octet-stream"),
@@ -213,7 +211,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/backup/files",
-    tag = "backup",
     params(TenantAtPoint, AfterDigest),
     responses((status = 200, description = "A page of the list.", body = BackupFileList), OfBackup),
 )]
@@ -250,7 +247,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/backup/piece",
-    tag = "backup",
     params(Piece),
     responses((status = 200, description = "4 MiB, or the rest.", body = String, content_type = "application/octet-stream"), OfBackup),
 )]
@@ -278,7 +274,6 @@ async fn get_backup_piece(
 #[utoipa::path(
     post,
     path = "/backup/completed",
-    tag = "backup",
     request_body = BackupCompleted,
     responses((status = 204, description = "It is noted."), OfBackupReport),
 )]

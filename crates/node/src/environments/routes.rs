@@ -21,7 +21,7 @@ use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, expected_version, parameters};
 use crate::http::ledger::{Writing, entity_tag, to_json};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfEnvironmentWrite, OfLedgerRead};
+use crate::http::problems::{OfEnvironmentWrite, OfTaggedRead};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
 
@@ -46,13 +46,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 #[utoipa::path(
     get,
     path = "/environments",
-    tag = "environments",
     params(Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the list.", body = v1::EnvironmentPage),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the list.", body = v1::EnvironmentPage), OfTaggedRead),
 )]
 async fn list_environments(reading: TaggedReading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
     let limit = paging.limit();
@@ -70,13 +65,8 @@ async fn list_environments(reading: TaggedReading, Query(paging): Query<Paging>)
 #[utoipa::path(
     get,
     path = "/environments/{name}",
-    tag = "environments",
     params(EnvironmentPath, TaggedReading),
-    responses(
-        (status = 200, description = "The environment.", body = v1::Environment),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The environment.", body = v1::Environment), OfTaggedRead),
 )]
 async fn get_environment(
     reading: TaggedReading,
@@ -95,13 +85,8 @@ async fn get_environment(
 #[utoipa::path(
     get,
     path = "/environments/{name}/history",
-    tag = "environments",
     params(EnvironmentPath, Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the list.", body = v1::DeploymentPage),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the list.", body = v1::DeploymentPage), OfTaggedRead),
 )]
 async fn list_deployments(
     reading: TaggedReading,
@@ -128,7 +113,6 @@ async fn list_deployments(
 #[utoipa::path(
     put,
     path = "/environments/{name}",
-    tag = "environments",
     params(
         EnvironmentPath,
         ("If-Match" = Option<String>, Header, description = "The version that the environment must have, in double quotes, or `*` for any."),
@@ -166,7 +150,6 @@ async fn put_environment(
 #[utoipa::path(
     delete,
     path = "/environments/{name}",
-    tag = "environments",
     params(
         EnvironmentPath,
         ("If-Match" = Option<String>, Header, description = "The version that the environment must have, in double quotes, or `*` for any."),

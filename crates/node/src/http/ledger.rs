@@ -1,14 +1,4 @@
 //! The steps that all reads and writes of the ledger share, and the mapping of its errors.
-//!
-//! - [`directives`], [`directive_tree`], [`revisions`], [`comparison`]: directives, and what they said once.
-//! - [`pull_requests`]: where pull requests stand; [`webhooks`]: the same, told by GitHub.
-//! - [`packages`], [`package_list`], [`package_files`], [`uploads`], [`downloads`]: packages, what is in them, and their bytes; [`retention`]: how long they are
-//!   kept.
-//! - [`validation`]: queues, their requests and commits, and workers.
-//! - [`environments`]: what runs where. [`whereabouts`]: how far a change has come.
-//! - [`events`]: what has happened; [`event_origin`]: by whom, and where.
-//! - [`form`]: forms with a file.
-//! - [`administration`]: forms, recovers and verifies the ledger. [`backup`]: reads all data of the node.
 
 use std::time::Duration;
 

@@ -87,6 +87,17 @@ problems! {
         DiskFull;
 }
 
+/// A read of the ledger that has an entity tag.
+pub(crate) struct OfTaggedRead;
+
+impl IntoResponses for OfTaggedRead {
+    fn responses() -> BTreeMap<String, RefOr<Response>> {
+        let mut responses = OfLedgerRead::responses();
+        responses.insert("304".to_owned(), Response::new("Nothing has changed.").into());
+        responses
+    }
+}
+
 fn responses(kinds: impl Iterator<Item = Kind>) -> BTreeMap<String, RefOr<Response>> {
     let mut by_status: BTreeMap<u16, Vec<Kind>> = BTreeMap::new();
     for kind in kinds {

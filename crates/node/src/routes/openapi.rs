@@ -2,11 +2,14 @@
 
 use plimsoll_wire::http::v1::{BatchLine, Change, PostTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
-use utoipa::openapi::path::ParameterIn;
+use utoipa::openapi::path::{Operation, ParameterIn};
 use utoipa::openapi::schema::SchemaType;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{OpenApi, RefOr, Schema, Type};
 use utoipa::{Modify, OpenApi as _};
+use utoipa_axum::router::OpenApiRouter;
+
+use crate::app::App;
 
 pub(super) fn base() -> OpenApi {
     Base::openapi()
@@ -57,14 +60,16 @@ impl Modify for Bearer {
     }
 }
 
+/// Lists all routes of a product under one tag.
+pub(super) fn tagged(tag: &str, mut router: OpenApiRouter<App>) -> OpenApiRouter<App> {
+    operations(router.get_openapi_mut()).for_each(|operation| operation.tags = Some(vec![tag.to_owned()]));
+    router
+}
+
 /// Joins the lines of the comments that describe parameters. And a header is there or not: `utoipa` describes an optional one as one that
 /// may be `null`.
 pub(super) fn tidy_parameters(description: &mut OpenApi) {
-    let items = description.paths.paths.values_mut();
-    let operations = items
-        .flat_map(|item| [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete])
-        .flatten();
-    for parameter in operations.flat_map(|operation| operation.parameters.iter_mut().flatten()) {
+    for parameter in operations(description).flat_map(|operation| operation.parameters.iter_mut().flatten()) {
         let RefOr::T(parameter) = parameter else { continue };
         parameter.description = parameter.description.take().map(|text| text.replace('\n', " "));
         if let (ParameterIn::Header, Some(RefOr::T(Schema::Object(schema)))) =
@@ -75,4 +80,9 @@ pub(super) fn tidy_parameters(description: &mut OpenApi) {
             schema.schema_type = SchemaType::Type(present.clone());
         }
     }
+}
+
+fn operations(description: &mut OpenApi) -> impl Iterator<Item = &mut Operation> {
+    let items = description.paths.paths.values_mut();
+    items.flat_map(|item| [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete]).flatten()
 }

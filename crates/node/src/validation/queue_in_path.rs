@@ -5,7 +5,7 @@
 
 use http::Uri;
 
-pub(super) const PREFIX: &str = "/validation/queues/";
+const PREFIX: &str = "/validation/queues/";
 
 const ROUTES: [&str; 6] = ["commits", "green", "ingest", "requests", "take", "why"];
 

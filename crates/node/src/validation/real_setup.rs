@@ -16,7 +16,7 @@ use super::runner::Runner;
 use super::runners::fake::FakeRunner;
 use super::runners::github_actions::GithubActions;
 use super::setup::{QueueSettings, QueueSetup};
-use crate::backup::restore;
+use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::forges::github::Secret;
@@ -30,7 +30,7 @@ impl ValidationSetup {
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = &config.validation;
         let mut shared = Shared { mirrors: config.data_dir.join(MIRRORS), ..Shared::default() };
-        if restore::is_drill(&config.data_dir) {
+        if restore_marks::is_drill(&config.data_dir) {
             return Ok(Self {
                 queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
                 webhooks: Vec::new(),

@@ -3,8 +3,6 @@
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::http::v1::StepKind;
 use plimsoll_wire::problem::Kind;
@@ -12,6 +10,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answer;
+use super::hint::hint;
 use super::lookup::{Lookup, LookupError};
 use crate::app::App;
 use crate::http::access::Scope;
@@ -67,19 +66,6 @@ async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
         step.staleness_ms = found.staleness_ms;
     }
     Ok(reading.answer(&found))
-}
-
-/// How to name a change so that it is found, for a text that matches nothing.
-pub(crate) fn hint(text: &str) -> &'static str {
-    if PullRequestUrl::parse(text).is_ok()
-        || PullRequestName::parse(text).is_some_and(|name| name.repository.as_str().contains('/'))
-    {
-        "A pull request is found by a directive, an artifact, a report of its state, or its number in a title on a queue with its `repository`"
-    } else if CommitRef::parse(text).is_some() {
-        "A commit is found on the branch of a queue, as a reported merge commit, or in the subject of a package"
-    } else {
-        "Give a pull request as its URL or owner/repo#7, 7 or more digits of a commit, a whole digest, or an id with its letter case"
-    }
 }
 
 /// A cluster that has no ledger still has artifacts.

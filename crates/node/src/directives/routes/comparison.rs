@@ -53,7 +53,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/directives/{id}/compare/{texts}",
-    tag = "directives",
     params(DirectivePath, TextsPath, Reading),
     responses(
         (status = 200, description = "The differences.", content(

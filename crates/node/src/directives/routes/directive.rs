@@ -64,7 +64,6 @@ fn summary(directive: &directives::Directive) -> DirectiveSummary {
 #[utoipa::path(
     get,
     path = "/directives",
-    tag = "directives",
     params(Paging, Reading),
     responses((status = 200, description = "A page of the list.", body = DirectivePage), OfLedgerRead),
 )]
@@ -82,7 +81,6 @@ pub(super) async fn list_directives(reading: Reading, Query(paging): Query<Pagin
 #[utoipa::path(
     get,
     path = "/directives/{id}",
-    tag = "directives",
     params(DirectivePath, Reading),
     responses(
         (status = 200, description = "The directive.", body = Directive, headers(
@@ -114,7 +112,6 @@ fn whole(ledger: &Ledger, tenant: &TenantId, directive: &directives::Directive) 
 #[utoipa::path(
     put,
     path = "/directives/{id}",
-    tag = "directives",
     params(
         DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to replace, in double quotes, or `*` for any.", example = "\"3\""),
@@ -155,7 +152,6 @@ pub(super) async fn put_directive(
 #[utoipa::path(
     patch,
     path = "/directives/{id}",
-    tag = "directives",
     params(
         DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to change, in double quotes, or `*` for any.", example = "\"3\""),
@@ -190,7 +186,6 @@ pub(super) async fn patch_directive(
 #[utoipa::path(
     delete,
     path = "/directives/{id}",
-    tag = "directives",
     params(
         DirectivePath,
         ("If-Match" = Option<String>, Header, description = "The version to retire, in double quotes, or `*` for any.", example = "\"3\""),

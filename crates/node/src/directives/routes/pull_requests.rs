@@ -23,7 +23,6 @@ use crate::http::response::json;
 #[utoipa::path(
     put,
     path = "/pull-requests/state",
-    tag = "directives",
     params(Writing),
     request_body = PutPullRequestState,
     responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),

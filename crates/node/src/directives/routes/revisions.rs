@@ -36,7 +36,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/directives/{id}/revisions",
-    tag = "directives",
     params(DirectivePath, Listing, Reading),
     responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
 )]
@@ -73,7 +72,6 @@ pub(super) async fn list_revisions(
 #[utoipa::path(
     get,
     path = "/api/v1/directives/{id}/revisions",
-    tag = "directives",
     params(DirectivePath, Listing, Reading),
     responses((status = 200, description = "The revisions.", body = DirectiveRevisions), OfLedgerRead),
 )]
@@ -97,7 +95,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/directives/{id}/revisions/{version}",
-    tag = "directives",
     params(DirectivePath, RevisionPath, Reading),
     responses((status = 200, description = "The revision.", body = DirectiveRevision), OfLedgerRead),
 )]

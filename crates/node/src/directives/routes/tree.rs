@@ -7,7 +7,7 @@ use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfLedgerRead;
+use crate::http::problems::OfTaggedRead;
 use crate::http::tagged_reads::TaggedReading;
 
 parameters! {
@@ -25,13 +25,8 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/directive-tree",
-    tag = "directives",
     params(Folder, Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the folder.", body = DirectiveFolder),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the folder.", body = DirectiveFolder), OfTaggedRead),
 )]
 pub(super) async fn list_folder(
     reading: TaggedReading,

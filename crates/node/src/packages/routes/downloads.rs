@@ -45,7 +45,6 @@ const PIECE_BYTES: usize = 64 << 10;
 #[utoipa::path(
     get,
     path = "/files/{id}/download",
-    tag = "packages",
     params(
         FilePath,
         ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
@@ -83,7 +82,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/blobs/{content_address}",
-    tag = "packages",
     params(
         BlobPath,
         ("Range" = Option<String>, Header, description = "A range of bytes.", example = "bytes=0-1023"),
@@ -190,7 +188,6 @@ fn closed<'a>(reading: &Reading, package: &'a Package) -> Result<&'a Finalized, 
 #[utoipa::path(
     get,
     path = "/packages/{id}/manifest",
-    tag = "packages",
     params(IdOrDigest),
     responses((status = 200, description = "The manifest.", body = String, content_type = "application/cbor"), OfManifest),
 )]
@@ -209,7 +206,6 @@ pub(super) async fn get_manifest(
 #[utoipa::path(
     get,
     path = "/packages/{id}/manifest.json",
-    tag = "packages",
     params(IdOrDigest),
     responses((status = 200, description = "The manifest.", body = v1::PackageManifest), OfManifest),
 )]
@@ -259,7 +255,6 @@ fn manifest(
 #[utoipa::path(
     get,
     path = "/packages/{id}/archive.tar",
-    tag = "packages",
     params(IdOrDigest),
     responses((status = 200, description = "The archive.", body = String, content_type = "application/x-tar"), OfManifest),
 )]

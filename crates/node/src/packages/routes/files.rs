@@ -76,7 +76,6 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/packages/{id}/files",
-    tag = "packages",
     params(IdOrDigest, Paging, Reading),
     responses((status = 200, description = "A page of the list.", body = v1::PackageFilePage), OfLedgerRead),
 )]
@@ -104,7 +103,6 @@ pub(super) fn read_file(reading: &Reading, id: FileId) -> Result<File, ApiError>
 #[utoipa::path(
     get,
     path = "/files/{id}",
-    tag = "packages",
     params(FilePath, Reading),
     responses((status = 200, description = "The file.", body = v1::PackageFile), OfLedgerRead),
 )]
@@ -136,7 +134,6 @@ pub(crate) struct FileForm {
 #[utoipa::path(
     post,
     path = "/packages/{id}/files",
-    tag = "packages",
     params(PackagePath, Writing),
     request_body(content((v1::NewPackageFile = "application/json"), (FileForm = "multipart/form-data"))),
     responses((status = 201, description = "The file was added.", body = v1::PackageFile), OfPackageWrite),
@@ -310,7 +307,6 @@ async fn receive_file(
 #[utoipa::path(
     post,
     path = "/packages/{id}/files/batch",
-    tag = "packages",
     params(
         PackagePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,

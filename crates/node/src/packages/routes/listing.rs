@@ -66,7 +66,6 @@ impl Parameters for MetadataFilters {
 #[utoipa::path(
     get,
     path = "/packages",
-    tag = "packages",
     params(Filters, Paging, Reading),
     responses((status = 200, description = "A page of the list.", body = v1::PackagePage), OfLedgerRead),
 )]
@@ -143,7 +142,6 @@ fn status_facet(status: &str) -> Result<Facet, &'static str> {
 #[utoipa::path(
     get,
     path = "/producers",
-    tag = "packages",
     responses((status = 200, description = "The producers.", body = v1::NameList), OfLedgerRead),
 )]
 pub(super) async fn list_producers(app: App, reading: Reading, _: NoQuery) -> Result<Response, ApiError> {

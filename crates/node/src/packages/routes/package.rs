@@ -115,7 +115,6 @@ fn hidden(ledger: &Ledger, tenant: &TenantId, id: PackageId) -> Result<ApiError,
 #[utoipa::path(
     post,
     path = "/packages",
-    tag = "packages",
     params(Writing),
     request_body = v1::PostPackage,
     responses((status = 201, description = "The package was created.", body = v1::Package), OfPackageWrite),
@@ -152,7 +151,6 @@ pub(super) fn event_of(writing: &Writing, by: Sequence) -> Result<packages::Even
 #[utoipa::path(
     get,
     path = "/packages/{id}",
-    tag = "packages",
     params(IdOrDigest, Reading),
     responses((status = 200, description = "The package.", body = v1::Package), OfLedgerRead),
 )]
@@ -166,7 +164,6 @@ pub(super) async fn get_package(reading: Reading, path: IdOrDigest, _: NoQuery) 
 #[utoipa::path(
     get,
     path = "/packages/{id}/provenance",
-    tag = "packages",
     params(IdOrDigest),
     responses((status = 200, description = "The provenance.", body = v1::PackageProvenance), OfLedgerRead),
 )]
@@ -196,7 +193,6 @@ pub(super) fn read_package(reading: &Reading, IdOrDigest { id }: &IdOrDigest) ->
 #[utoipa::path(
     delete,
     path = "/packages/{id}",
-    tag = "packages",
     params(PackagePath, Writing),
     responses((status = 204, description = "The package is deleted."), OfPackageDeletion),
 )]
@@ -216,7 +212,6 @@ pub(super) async fn delete_package(
 #[utoipa::path(
     post,
     path = "/packages/{id}/finalize",
-    tag = "packages",
     params(PackagePath, Writing),
     request_body = v1::FinalizePackage,
     responses((status = 200, description = "The package is finalized.", body = v1::Package), OfPackageWrite),

@@ -23,7 +23,6 @@ use crate::http::response::json;
 #[utoipa::path(
     post,
     path = "/packages/{id}/retention/extensions",
-    tag = "packages",
     params(PackagePath, Writing),
     request_body = v1::ExtendRetention,
     responses((status = 200, description = "The package is kept until then.", body = v1::Package), OfRetentionWrite),
@@ -63,7 +62,6 @@ fn has_expired(writing: &Writing, id: PackageId) -> Result<bool, ApiError> {
 #[utoipa::path(
     put,
     path = "/packages/{id}/retention/hold",
-    tag = "packages",
     params(PackagePath, Writing),
     request_body = v1::HoldPackage,
     responses((status = 200, description = "The package is on hold.", body = v1::Package), OfRetentionWrite),
@@ -85,7 +83,6 @@ pub(super) async fn put_hold(
 #[utoipa::path(
     delete,
     path = "/packages/{id}/retention/hold",
-    tag = "packages",
     params(PackagePath, Writing),
     responses((status = 200, description = "The package is not on hold.", body = v1::Package), OfRetentionWrite),
 )]

@@ -100,7 +100,6 @@ fn unreachable() -> ApiError {
 #[utoipa::path(
     post,
     path = "/uploads",
-    tag = "packages",
     params(
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
             description = "Identifies the request: a repeated request, at any node, gets the same upload while that exists."),
@@ -145,7 +144,6 @@ pub(super) async fn post_upload(
 #[utoipa::path(
     get,
     path = "/uploads/{id}",
-    tag = "packages",
     params(UploadPath),
     responses(
         (status = 200, description = "The upload.", body = v1::Upload, headers(
@@ -217,7 +215,6 @@ impl ContentRange {
 #[utoipa::path(
     patch,
     path = "/uploads/{id}",
-    tag = "packages",
     params(
         UploadPath,
         ("Content-Range" = String, Header, description = "The range of these bytes, with `*` for an unknown total.",
@@ -336,7 +333,6 @@ impl Incoming<'_> {
 #[utoipa::path(
     delete,
     path = "/uploads/{id}",
-    tag = "packages",
     params(UploadPath),
     responses((status = 204, description = "The upload has ended."), OfUpload),
 )]

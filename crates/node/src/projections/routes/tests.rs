@@ -114,8 +114,8 @@ impl Node {
     /// The answer, with its body still to come. Where the router can be passed by, both ways must agree.
     async fn begin(&self, request: impl Into<Request<Body>>) -> axum::response::Response {
         let request = request.into();
-        let fast =
-            (request.method() == Method::GET).then(|| cursor::fast_path(&self.app, request.uri(), request.headers()));
+        let fast = (request.method() == Method::GET)
+            .then(|| super::cursor::fast_path(&self.app, request.uri(), request.headers()));
         let Some(mut fast) = fast.flatten() else {
             return self.router.clone().oneshot(request).await.unwrap();
         };

@@ -13,7 +13,7 @@ use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfLedgerRead;
+use crate::http::problems::OfTaggedRead;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::views;
@@ -26,13 +26,8 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/commits",
-    tag = "validation",
     params(QueuePath, Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the list, newest first.", body = v1::ValidationCommitPage),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the list, newest first.", body = v1::ValidationCommitPage), OfTaggedRead),
 )]
 pub(super) async fn list_commits(
     app: App,
@@ -70,13 +65,8 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/commits/{commit}",
-    tag = "validation",
     params(QueuePath, CommitPath, TaggedReading),
-    responses(
-        (status = 200, description = "The commit.", body = v1::ValidationCommit),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The commit.", body = v1::ValidationCommit), OfTaggedRead),
 )]
 pub(super) async fn get_commit(
     app: App,
@@ -104,13 +94,8 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/green",
-    tag = "validation",
     params(QueuePath, Contains, TaggedReading),
-    responses(
-        (status = 200, description = "The green commit, if there is one yet.", body = v1::NearestGreen),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The green commit, if there is one yet.", body = v1::NearestGreen), OfTaggedRead),
 )]
 pub(super) async fn get_green(
     app: App,
@@ -139,13 +124,8 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/why",
-    tag = "validation",
     params(QueuePath, Explained, TaggedReading),
-    responses(
-        (status = 200, description = "The explanation.", body = v1::ValidationWhy),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The explanation.", body = v1::ValidationWhy), OfTaggedRead),
 )]
 pub(super) async fn get_why(
     app: App,
@@ -159,7 +139,7 @@ pub(super) async fn get_why(
         Some(text) => resolve(&reading, queue, "commit", text)?,
         None => head_of(queue.state().await?).map_err(|error| reading.aged(error))?,
     };
-    let queue_path = uri.path().trim_end_matches("why").trim_end_matches('/');
+    let queue_path = uri.path().strip_suffix("/why").unwrap_or_default();
     reading.tagged(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?)
 }
 

@@ -13,7 +13,7 @@ use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, read_optional};
 use crate::http::ledger::{AdminWriting, Writing};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfIngest, OfLedgerRead, OfQueueWrite};
+use crate::http::problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::error::QueueError;
@@ -24,13 +24,8 @@ use crate::validation::views;
 #[utoipa::path(
     get,
     path = "/validation/queues",
-    tag = "validation",
     params(Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the list.", body = v1::ValidationQueuePage),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the list.", body = v1::ValidationQueuePage), OfTaggedRead),
 )]
 pub(super) async fn list_queues(
     app: App,
@@ -39,8 +34,11 @@ pub(super) async fn list_queues(
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
     let after = paging.after(List::Queues, |name| QueueName::parse(name).ok())?;
-    let queues: Vec<_> =
-        app.queues.of(&reading.tenant).filter(|queue| Some(&queue.settings.name) > after.as_ref()).collect();
+    let queues: Vec<_> = app
+        .queues
+        .of(&reading.tenant)
+        .filter(|queue| after.as_ref().is_none_or(|after| queue.settings.name > *after))
+        .collect();
     let mut items = Vec::new();
     for queue in queues.iter().take(limit) {
         items.push(queue.read(|state| views::queue(queue, state)).await?);
@@ -55,13 +53,8 @@ pub(super) async fn list_queues(
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}",
-    tag = "validation",
     params(QueuePath, TaggedReading),
-    responses(
-        (status = 200, description = "The queue.", body = v1::ValidationQueue),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfTaggedRead),
 )]
 pub(super) async fn get_queue(
     app: App,
@@ -79,7 +72,6 @@ pub(super) async fn get_queue(
 #[utoipa::path(
     put,
     path = "/validation/queues/{queue}",
-    tag = "validation",
     params(
         QueuePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
@@ -109,7 +101,6 @@ pub(super) async fn put_queue(
 #[utoipa::path(
     post,
     path = "/validation/queues/{queue}/ingest",
-    tag = "validation",
     params(
         QueuePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,

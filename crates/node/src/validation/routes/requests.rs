@@ -12,7 +12,7 @@ use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfLedgerRead;
+use crate::http::problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::response::CACHE_CONTROL;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::{logs, views};
@@ -21,13 +21,8 @@ use crate::validation::{logs, views};
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/requests",
-    tag = "validation",
     params(QueuePath, Paging, TaggedReading),
-    responses(
-        (status = 200, description = "A page of the list, newest first.", body = v1::ValidationRequestPage),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "A page of the list, newest first.", body = v1::ValidationRequestPage), OfTaggedRead),
 )]
 pub(super) async fn list_requests(
     app: App,
@@ -50,13 +45,8 @@ pub(super) async fn list_requests(
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/requests/{request}",
-    tag = "validation",
     params(QueuePath, RequestPath, TaggedReading),
-    responses(
-        (status = 200, description = "The request.", body = v1::ValidationRequest),
-        (status = 304, description = "Nothing has changed."),
-        OfLedgerRead,
-    ),
+    responses((status = 200, description = "The request.", body = v1::ValidationRequest), OfTaggedRead),
 )]
 pub(super) async fn get_request(
     app: App,
@@ -76,7 +66,6 @@ pub(super) async fn get_request(
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/log",
-    tag = "validation",
     params(QueuePath, AttemptPath),
     responses((status = 200, description = "The output.", body = String, content_type = "text/plain"), OfLedgerRead),
 )]

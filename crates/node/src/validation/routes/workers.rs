@@ -31,7 +31,6 @@ const BODY_BYTES_MAX: usize = 8 << 20;
 #[utoipa::path(
     post,
     path = "/validation/queues/{queue}/take",
-    tag = "validation",
     params(
         QueuePath,
         ("Prefer" = Option<String>, Header, example = "wait=30", description = "`wait=<seconds>` delays a 204 until there is work, for up to 50 seconds."),
@@ -82,7 +81,6 @@ pub(super) async fn take_attempt(
 #[utoipa::path(
     post,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/renew",
-    tag = "validation",
     params(QueuePath, AttemptPath),
     request_body = v1::RenewLease,
     responses((status = 204, description = "The lease is renewed."), OfWorker),
@@ -111,7 +109,6 @@ pub(super) async fn renew_lease(
 #[utoipa::path(
     post,
     path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish",
-    tag = "validation",
     params(QueuePath, AttemptPath),
     request_body = v1::FinishAttempt,
     responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),

@@ -39,7 +39,6 @@ const JOINING_RETRY: Duration = Duration::from_secs(1);
 #[utoipa::path(
     post,
     path = "/uploads/{id}/complete",
-    tag = "packages",
     params(
         UploadPath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
