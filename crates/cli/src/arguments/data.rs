@@ -255,9 +255,10 @@ Examples:
   $ plimsoll events --follow
   $ plimsoll --output json events --event-type v1.directive.written | jq -r .subject_id")]
     Events(EventsArguments),
-    /// Form and check the ledger, which stores directives, packages, validation and environments
+    /// Form and check the ledger
     ///
-    /// The ledger puts all their changes into one order for all nodes. These commands need an API token with the scope admin.
+    /// The ledger has directives, packages, validation and environments, and puts their changes into one order for all nodes. These
+    /// commands need an API token with the scope admin.
     #[command(subcommand)]
     Ledger(LedgerCommand),
     /// Show a node and its cluster
