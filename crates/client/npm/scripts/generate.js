@@ -27,15 +27,17 @@ const lines = [...problems.values()]
   .map(({ type, status, title }) => `  /** ${title}. */\n  "${type.split(":").pop()}": ${status};`);
 const names = `/** The status of each problem, by its name. */\nexport interface ProblemStatuses {\n${lines.join("\n")}\n}\n`;
 
-// TypeScript would reduce `"green" | string` to `string`. The generator keeps the known values of an enum with this mark.
+// TypeScript would reduce `"green" | string` to `string`. With `string & {}` it keeps the known values, and accepts others.
+const ANY_OTHER = "any other value";
 for (const schema of Object.values(document.components.schemas)) {
   const known = schema.anyOf?.[0].enum;
   if (known) {
     delete schema.anyOf;
-    Object.assign(schema, { type: "string", enum: known, additionalProperties: true });
+    Object.assign(schema, { type: "string", enum: [...known, ANY_OTHER] });
   }
 }
+const types = astToString(await openapiTS(document)).replaceAll(`"${ANY_OTHER}"`, "(string & {})");
 
 await mkdir(GENERATED, { recursive: true });
 await writeFile(new URL("problems.ts", GENERATED), names);
-await writeFile(new URL("api.ts", GENERATED), astToString(await openapiTS(document)));
+await writeFile(new URL("api.ts", GENERATED), types);

@@ -43,3 +43,12 @@ export function queries(client: QueryClient): string | undefined {
   const observer = new QueryObserver(client, live.projectionQuery("a"));
   return observer.getCurrentResult().data?.status;
 }
+
+export async function states(): Promise<void> {
+  const { colour } = await plimsoll.get("/validation/queues/{queue}", { path: { queue: "web/main" } });
+  const known: Extract<typeof colour, "green"> = "green";
+  const ofNewerNode: typeof colour = "amber";
+  // @ts-expect-error It is not one of the known values.
+  const misspelt: Extract<typeof colour, "gren"> = "gren";
+  console.log(colour, known, ofNewerNode, misspelt);
+}
