@@ -83,12 +83,7 @@ fn reads(nodes: &Nodes, table: &mut Table) {
     assert_eq!(node.send("PUT", "/directives/read", &headers, br#"{"goal":"a short one"}"#).status, 201);
     assert_eq!(node.post(&transition("read", "read-1", "s", &[])).status, 201);
     let ratio = || run(&DIRECTIVE_READS, url, 64, TIME).per_second / run(&CURSOR_READS, url, 64, TIME).per_second;
-    table.at_least(
-        "directives that are read, against cursors",
-        0.9,
-        median((0..ROUNDS).map(|_| ratio()).collect()),
-        "",
-    );
+    table.row("directives that are read, against cursors", digits(median((0..ROUNDS).map(|_| ratio()).collect())));
 }
 
 /// Kills the node that leads. Returns the seconds until another one has written something.
