@@ -3,7 +3,7 @@
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
 //! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler.
 //! - [`access`], [`rate_limits`], [`body_memory`], [`concurrency_limits`]: who may send a request, and how much it may hold.
-//! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`problems`]: those of a response.
+//! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`probes`]: health checks and metrics.
 //! - [`remote_server`]: requests that the node itself sends.
 
@@ -11,6 +11,7 @@ pub mod access;
 pub(crate) mod body_memory;
 pub(crate) mod concurrency_limits;
 pub(crate) mod cors;
+pub(crate) mod documented_problems;
 pub(crate) mod error;
 pub(crate) mod extract;
 pub(crate) mod freshness;
@@ -20,7 +21,6 @@ pub(crate) mod ledger;
 pub(crate) mod middleware;
 pub(crate) mod page;
 pub(crate) mod probes;
-pub(crate) mod problems;
 pub(crate) mod rate_limits;
 pub(crate) mod remote_server;
 pub(crate) mod response;

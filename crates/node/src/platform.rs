@@ -173,7 +173,7 @@ impl Platform {
 }
 
 /// TCP, at the address of the configuration; `None` where it has none.
-async fn network(config: &Config) -> Result<Option<Network>, StartError> {
+pub(crate) async fn network(config: &Config) -> Result<Option<Network>, StartError> {
     let Some(address) = config.peer_listen else { return Ok(None) };
     let security = match &config.tls {
         Some(folder) => Security::Tls(Tls::open(folder, Arc::new(system_time))?),

@@ -7,6 +7,7 @@
 //!   `real_setup` makes all of them from the configured `options`, and a simulation brings its own.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
+//! - `routes` is the HTTP API, and `stovepipe` the gRPC API. `settings` reads the table of the configuration file.
 //! - `leader`: polling, deadlines, builds at CI systems, promotion.
 //! - `runner` is the interface to a CI system, and `runners` has its implementations.
 

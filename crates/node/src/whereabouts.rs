@@ -10,10 +10,10 @@
 mod branches;
 mod change;
 mod delivery;
-pub(crate) mod hint;
 mod landing;
 mod line_index;
 pub(crate) mod lookup;
+pub(crate) mod not_found_hint;
 mod origin;
 mod package_index;
 mod report;

@@ -26,10 +26,10 @@ use utoipa_axum::routes;
 
 use super::last_backup;
 use crate::app::App;
+use crate::http::documented_problems::{OfBackup, OfBackupReport};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};
 use crate::http::ledger::{ledger_of, not_found};
-use crate::http::problems::{OfBackup, OfBackupReport};
 use crate::http::response::json;
 use crate::packages::routes::incoming_bytes::blobs_of;
 

@@ -17,11 +17,11 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::App;
+use crate::http::documented_problems::{OfEnvironmentWrite, OfTaggedRead};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, expected_version, parameters};
 use crate::http::ledger::{Writing, entity_tag, to_json};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfEnvironmentWrite, OfTaggedRead};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
 

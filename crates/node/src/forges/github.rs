@@ -3,8 +3,8 @@
 //! Webhooks arrive within a second, but GitHub does not retry lost ones. So the leader of the ledger also polls each repository, once a
 //! minute by default. Both submit the same command as a client's report, with the actor `github`.
 //!
-//! - `options`: the settings.
-//! - `signature`, `delivery`: verify and parse a webhook; `webhook_reports` finds its pull requests in the ledger.
+//! - `settings` make the `options`.
+//! - `routes` receives a webhook, `signature` and `delivery` verify and parse it, and `webhook_reports` finds its pull requests in the ledger.
 //! - `poller` polls for a tenant, `repository_poll` one repository; `repository` groups pull requests.
 //! - `rate_limited_client` is the poller's client.
 //! - `api` sends a request, `response_class` reads the response, and `rate_limit` tracks pauses. The runner for GitHub Actions uses them too.

@@ -5,7 +5,7 @@ mod body;
 mod callers;
 mod condition;
 mod json;
-mod parameters;
+pub(crate) mod parameters;
 mod percent;
 mod request_preferences;
 

@@ -10,14 +10,14 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answer;
-use super::hint::hint;
 use super::lookup::{Lookup, LookupError};
+use super::not_found_hint::hint;
 use crate::app::App;
 use crate::http::access::Scope;
+use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters, wants_latest};
 use crate::http::ledger::{Reading, age_of, ledger_of};
-use crate::http::problems::OfLedgerRead;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get_where))

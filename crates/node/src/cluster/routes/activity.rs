@@ -11,10 +11,10 @@ use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList};
 
 use crate::app::App;
+use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, TenantReader, parameters};
 use crate::http::page::Limit;
-use crate::http::problems::OfListing;
 use crate::http::response::cacheable_json;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
 

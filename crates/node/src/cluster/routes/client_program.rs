@@ -14,9 +14,9 @@ use http::request::Parts;
 use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
+use crate::http::documented_problems::OfClientProgram;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, matches_none, parameters};
-use crate::http::problems::OfClientProgram;
 
 parameters! {
     pub(super) struct Wanted in Query {

@@ -4,10 +4,10 @@ use axum::response::Response;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::EventOrigin;
 
+use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters, time};
 use crate::http::ledger::Reading;
-use crate::http::problems::OfLedgerRead;
 
 parameters! {
     pub(super) struct EventOfSubject in Query {

@@ -22,12 +22,12 @@ use tokio::time::{Instant, sleep_until};
 use crate::app::{App, stopped};
 use crate::http::access::Caller;
 use crate::http::concurrency_limits::Permit;
+use crate::http::documented_problems::OfEvents;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, accepted, any_text, parameters, preferred_wait};
 use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, age_of, ledger_of};
 use crate::http::page::Limit;
-use crate::http::problems::OfEvents;
 use crate::http::response::{HEARTBEAT, event_stream};
 use crate::metrics::Open;
 

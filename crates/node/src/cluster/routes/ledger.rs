@@ -7,10 +7,10 @@ use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
+use crate::http::documented_problems::{OfForming, OfLedgerRead, OfRecovery};
 use crate::http::error::{ApiError, OPERATOR_RETRY};
 use crate::http::extract::{NoQuery, Operator};
 use crate::http::ledger::{ELECTION_RETRY, ledger_of};
-use crate::http::problems::{OfForming, OfLedgerRead, OfRecovery};
 use crate::http::response::json;
 
 /// Form the ledger of the cluster

@@ -15,10 +15,10 @@ use tokio::time::timeout;
 
 use crate::app::App;
 use crate::forges::github::GithubOptions;
+use crate::http::documented_problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Operator, any_text, parameters};
 use crate::http::probes::trouble;
-use crate::http::problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::response::json;
 
 /// Show the cluster

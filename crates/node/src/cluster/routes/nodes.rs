@@ -7,10 +7,10 @@ use plimsoll_wire::problem::Kind;
 
 use super::members::member;
 use crate::app::App;
+use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader};
 use crate::http::probes;
-use crate::http::problems::OfListing;
 use crate::http::response::cacheable_json;
 
 /// List the nodes

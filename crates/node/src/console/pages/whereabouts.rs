@@ -11,7 +11,7 @@ use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::parts;
-use crate::whereabouts::hint::hint;
+use crate::whereabouts::not_found_hint::hint;
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let text = context.query.trimmed("q").unwrap_or_default();

@@ -17,11 +17,11 @@ use super::directive::{DirectivePath, active};
 use super::revisions::named;
 use crate::app::App;
 use crate::directives::comparison_cache::CachedComparison;
+use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, accepted, any_text, parameters};
 use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, to_json};
-use crate::http::problems::OfLedgerRead;
 
 /// Lines around each difference.
 const CONTEXT_LINES: usize = 3;

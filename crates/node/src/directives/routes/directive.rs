@@ -14,13 +14,13 @@ use plimsoll_wire::http::v1::{
 };
 use plimsoll_wire::problem::Kind;
 
+use crate::http::documented_problems::{OfLedgerRead, OfLedgerWrite};
 use crate::http::error::ApiError;
 use crate::http::extract::{
     MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters, read_up_to,
 };
 use crate::http::ledger::{Reading, Writing, entity_tag, not_found};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfLedgerRead, OfLedgerWrite};
 use crate::http::response::json;
 
 /// Any text of a directive fits, though JSON may have each byte as six.

@@ -9,10 +9,10 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_wire::http::v1::PutPullRequestState;
 use plimsoll_wire::problem::Kind;
 
+use crate::http::documented_problems::OfLedgerWrite;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
-use crate::http::problems::OfLedgerWrite;
 use crate::http::response::json;
 
 /// Report the state of a pull request

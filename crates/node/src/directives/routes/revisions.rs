@@ -9,11 +9,11 @@ use plimsoll_wire::http::v1::{DirectiveRevision, DirectiveRevisions};
 use plimsoll_wire::problem::Kind;
 
 use super::directive::DirectivePath;
+use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::{Reading, not_found};
 use crate::http::page::{self, Limit, List, Paging};
-use crate::http::problems::OfLedgerRead;
 
 /// A page ends after this many bytes of texts: the rest is on the next one.
 const PAGE_BYTES_MAX: usize = 8 << 20;

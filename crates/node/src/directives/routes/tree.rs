@@ -4,10 +4,10 @@ use axum::response::Response;
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf};
 
+use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfTaggedRead;
 use crate::http::tagged_reads::TaggedReading;
 
 parameters! {

@@ -14,10 +14,10 @@ use super::records::{record, record_merge};
 use super::signature::{Signature, is_signed};
 use super::{Secret, webhook_reports};
 use crate::app::App;
+use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, check_media_type, from_json, parameters, read_up_to};
 use crate::http::ledger::ledger_of;
-use crate::http::problems::OfDelivery;
 use crate::validation::ingest::{Ingest, ingest};
 
 static EVENT: HeaderName = HeaderName::from_static("x-github-event");

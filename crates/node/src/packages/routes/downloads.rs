@@ -25,10 +25,10 @@ use super::files::{FilePath, read_file};
 use super::incoming_bytes::blobs_of;
 use super::package::{IdOrDigest, read_package};
 use crate::app::App;
+use crate::http::documented_problems::{OfDownload, OfManifest};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, any_text, parameters};
 use crate::http::ledger::Reading;
-use crate::http::problems::{OfDownload, OfManifest};
 
 static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
 

@@ -22,13 +22,13 @@ use super::form::{self, Form, in_time};
 use super::incoming_bytes::{blobs_of, check_quota, commit_blob, store};
 use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
 use crate::app::App;
+use crate::http::documented_problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{
     MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json, parameters, read_up_to,
 };
 use crate::http::ledger::{Reading, Writing, not_found};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
 

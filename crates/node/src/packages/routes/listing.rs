@@ -8,11 +8,11 @@ use plimsoll_wire::http::v1;
 
 use super::package::shown;
 use crate::app::App;
+use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Parameters, Query, Texts, any_text, parameters, time};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfLedgerRead;
 use crate::http::search_text::SearchText;
 
 /// How many packages one page of a search reads: as many as the largest page has.

@@ -16,10 +16,10 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use crate::app::App;
+use crate::http::documented_problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, any_text, parameters, read_optional};
 use crate::http::ledger::{AdminWriting, Reading, Writing, not_found};
-use crate::http::problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::response::json;
 use crate::packages::manifest::manifest_of;
 

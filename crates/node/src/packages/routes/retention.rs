@@ -10,10 +10,10 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
 use super::package::{PackagePath, known_package, shown};
+use crate::http::documented_problems::OfRetentionWrite;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
-use crate::http::problems::OfRetentionWrite;
 use crate::http::response::json;
 
 /// Keep a package longer

@@ -23,10 +23,10 @@ use super::incoming_bytes::{PIECE_TIME_MAX, blobs_of, check_quota, commit_blob, 
 use super::package::event_of;
 use crate::app::App;
 use crate::http::access::Scope;
+use crate::http::documented_problems::{OfUpload, OfUploadRead};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters, read_optional};
 use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
-use crate::http::problems::{OfUpload, OfUploadRead};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
 use crate::packages::upload_leases::UploadLease;

@@ -33,9 +33,9 @@ use self::lines::Lines;
 use crate::app::{App, stopped};
 use crate::http::body_memory::BodyReservation;
 use crate::http::concurrency_limits::Permit;
+use crate::http::documented_problems::OfBatch;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, NoQuery, acknowledgements, check_media_type, keeps_order, unreadable};
-use crate::http::problems::OfBatch;
 
 /// A line as it was read.
 type Line = Result<Submission, ApiError>;

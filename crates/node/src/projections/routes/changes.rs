@@ -24,9 +24,9 @@ use tokio::time::Instant;
 
 use crate::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
+use crate::http::documented_problems::OfChanges;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text, parameters};
-use crate::http::problems::OfChanges;
 use crate::http::response::{HEARTBEAT, event_stream};
 use crate::metrics::Open;
 

@@ -19,11 +19,11 @@ use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
 use crate::app::{App, stopped};
 use crate::http::access::Caller;
+use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{
     PREFER, ProjectionReader, Query, Wait, matches_none, parameters, preferred_wait, segment_text,
 };
-use crate::http::problems::OfCursor;
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED};
 
 parameters! {

@@ -10,9 +10,9 @@ use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;
 use crate::app::App;
+use crate::http::documented_problems::OfCursors;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, ProjectionReader, from_json, read_whole};
-use crate::http::problems::OfCursors;
 use crate::http::response::cacheable_json;
 
 /// The most artifacts of one request.

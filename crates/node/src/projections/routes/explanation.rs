@@ -9,9 +9,9 @@ use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToke
 
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
+use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader};
-use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
 /// Explain the status and refs of an artifact

@@ -9,10 +9,10 @@ use super::artifact_path::ArtifactPath;
 use super::projection;
 use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
 /// Transitions that are read at a time: sixteen of the largest are some megabytes.

@@ -10,9 +10,9 @@ use super::artifact_path::ArtifactPath;
 use super::cursor;
 use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, matches_none};
-use crate::http::problems::OfArtifact;
 use crate::http::response::cacheable_json;
 
 /// Read the status of an artifact

@@ -8,9 +8,9 @@ use plimsoll_domain::projection::Expectation;
 use super::accepted_write;
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
+use crate::http::documented_problems::OfRetirement;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, expectation, path};
-use crate::http::problems::OfRetirement;
 
 /// Retire an artifact
 ///

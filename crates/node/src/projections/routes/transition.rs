@@ -9,9 +9,9 @@ use plimsoll_wire::http::v1::{Accepted, PostTransition};
 
 use super::{accepted_write, cursor, submitting};
 use crate::app::App;
+use crate::http::documented_problems::OfTransition;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};
-use crate::http::problems::OfTransition;
 use crate::http::response::json;
 
 /// Post a transition

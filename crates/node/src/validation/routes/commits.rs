@@ -9,11 +9,11 @@ use plimsoll_wire::problem::Kind;
 
 use super::QueuePath;
 use crate::app::App;
+use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::OfTaggedRead;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::views;

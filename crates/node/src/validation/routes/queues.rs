@@ -9,11 +9,11 @@ use plimsoll_wire::http::v1;
 
 use super::QueuePath;
 use crate::app::App;
+use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, read_optional};
 use crate::http::ledger::{AdminWriting, Writing};
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::error::QueueError;

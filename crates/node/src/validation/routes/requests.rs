@@ -8,11 +8,11 @@ use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, QueuePath, RequestPath};
 use crate::app::App;
+use crate::http::documented_problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
-use crate::http::problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::response::CACHE_CONTROL;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::{logs, views};

@@ -14,10 +14,10 @@ use serde::de::DeserializeOwned;
 
 use super::{AttemptPath, QueuePath};
 use crate::app::App;
+use crate::http::documented_problems::OfWorker;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{MediaType, NoQuery, Wait, check_media_type, from_json, preferred_wait, read_up_to};
 use crate::http::ledger::Writing;
-use crate::http::problems::OfWorker;
 use crate::http::response::json;
 use crate::validation::views;
 use crate::validation::worker_protocol::{Renewal, Worker};

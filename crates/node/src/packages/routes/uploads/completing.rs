@@ -17,10 +17,10 @@ use tokio::time::timeout;
 
 use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
 use crate::app::{App, stopped};
+use crate::http::documented_problems::OfCompletion;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::{Writing, ledger_of, not_found};
-use crate::http::problems::OfCompletion;
 use crate::http::response::json;
 use crate::packages::routes::files::{check_path, media_type, relative_path, shown};
 use crate::packages::routes::incoming_bytes::{blobs_of, commit_blob};
