@@ -9,12 +9,14 @@
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
+//! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
 pub mod clock;
 pub mod clock_history;
 mod digester;
+pub mod history;
 pub mod id;
 pub mod ledger;
 mod newtype;

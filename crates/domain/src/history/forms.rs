@@ -1,0 +1,189 @@
+//! The habits of forges and people in the messages of commits. A new habit is one row.
+
+use self::Form::{
+    BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, ReapplyWord, RevertLine,
+    RevertWord, RevertedId, Rule, Trailer, Wrapper,
+};
+use super::trace::Sign::{self, Bang, Hash};
+
+/// Only wrappers mind the letter case. The others are written in lower case.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Form {
+    /// A whole title; the first that matches counts. `{number}` has a sign and `{digits}` has none. Numbers at the end of
+    /// a `{whole title}` are no pull requests. `{}` is any text.
+    Wrapper(&'static str),
+    /// What is before the digits in parentheses at the end of a title.
+    Group(&'static str, Sign),
+    /// Begins a line of the body that names the pull request. The sign is for bare digits.
+    Trailer(&'static str, Sign),
+    /// What is before and after the id of the original in the body.
+    CopiedId(&'static str, &'static str),
+    /// What is before the numbers or ids of the originals in the body, unless that of a revert.
+    Origin(&'static str),
+    /// The same, but only at the start of a line or after `This`.
+    BareOrigin(&'static str),
+    ChangeId(&'static str),
+    /// These three begin a word of the title or the merged branch.
+    BackportWord(&'static str),
+    RevertWord(&'static str),
+    /// In a title, only at the start, after an optional `[tag]` or `scope:`.
+    ReapplyWord(&'static str),
+    /// What is before `commit` and its id in the body of a revert.
+    RevertedId(&'static str),
+    /// Begins a line in the body of a revert that names a pull request.
+    RevertLine(&'static str),
+    /// Right before or after the word for a revert, or in its scope, it makes a revert a doubt.
+    DoubtWord(&'static str),
+    /// The same, but only right before the word.
+    DoubtBefore(&'static str),
+    /// Only an example of how the other rows work together.
+    Rule,
+}
+
+pub(super) fn forms() -> impl Iterator<Item = Form> {
+    FORMS.iter().map(|(form, ..)| *form).take_while(|form| !matches!(form, Rule))
+}
+
+/// A form, an example, and what that reads as in `acme/web`. Rules come last.
+#[rustfmt::skip]
+static FORMS: &[(Form, &str, &str)] = &[
+    (Wrapper("Merge pull request {number} in {} from {branch}"), "Merge pull request #7 in A/web from x to main", "Merges #7"),
+    (Wrapper("Merge pull request {number} from {}/{branch}"), "Merge pull request #9 from acme/revert-7-x", "Merges #9, Reverts3 7"),
+    (Wrapper("Merge pull request {number} from {branch}"), "Merge pull request #9 from revert-pr-7", "Merges #9, Reverts3 7"),
+    (Wrapper("Merge pull request {number}{}"), "Merge pull request #7", "Merges #7"),
+    (Wrapper("Merge pull request {digits} from {branch}"), "Merge pull request 47 from a into b", "Merges #47"),
+    (Wrapper("Merge pull request '{title}' ({number}) from {branch}"), "Merge pull request 'A (#3)' (#7) from a into b", "Merges #7"),
+    (Wrapper("Merge pull request '{title}' ({number}){}"), "Merge pull request 'A' (!3)", "Merges !3"),
+    (Wrapper("Merged in {branch} (pull request {number})"), "Merged in a (pull request #9)\n\nRevert \"A\"", "Merges #9, Reverts1 'A'"),
+    (Wrapper("Pull request {number}: {title}"), "Pull request #7: A", "Merges #7"),
+    (Wrapper("Pull request {number}{}"), "Pull request #7", "Merges #7"),
+    (Wrapper("Merged PR {digits}: {whole title}"), "Merged PR 7: A (#3)", "Merges #7"),
+    (Wrapper("Merged PR {digits}{}"), "Merged PR 7", "Merges #7"),
+    (Wrapper("Auto merge of {number} - {}:{branch}, r={}"), "Auto merge of #9 - a:revert-7-x, r=b", "Merges #9, Reverts3 7"),
+    (Wrapper("Auto merge of {number}{}"), "Auto merge of #7", "Merges #7"),
+    (Wrapper("Rollup merge of {number} - {}:{branch}, r={}"), "Rollup merge of #7 - a:x, r=b", "Merges #7"),
+    (Wrapper("Rollup merge of {number}{}"), "Rollup merge of #7", "Merges #7"),
+    (Wrapper("Merge {number}: {title}"), "Merge acme/web#7: A", "Merges #7"),
+    (Wrapper("Merge {number}{numbers}"), "Merge #1 #2", "Merges #1, Merges #2"),
+    (Wrapper("Merge branch '{branch}'{}"), "Merge branch 'revert-4f1c2e9a' into 'main'", "Reverts3 4f1c2e9a"),
+    (Wrapper("Merge remote-tracking branch '{branch}'{}"), "Merge remote-tracking branch 'o/main' into revert-7-x", ""),
+    (Group("#", Hash), "[1.2] A (#7) (#9)", "Merges #9, Follows #7"),
+    (Group("!", Bang), "A (!7)", "Merges !7"),
+    (Group("gh-", Hash), "A (GH-7)", "Merges #7"),
+    (Group("pull request #", Hash), "A (pull request #7)", "Merges #7"),
+    (Trailer("see merge request", Bang), "A (#3)\r\n\r\nSee merge request acme/web!7\r\n", "Merges #3, Merges !7"),
+    (Trailer("reviewed-on:", Hash), "A\n\nReviewed-on: https://r.example/c/web/+/7", "Merges #7"),
+    (Trailer("pull request resolved:", Hash), "A\n\nPull Request resolved: https://github.com/a/b/pull/7", "Merges a/b#7"),
+    (Trailer("pull-request:", Hash), "A (#9)\n\nPull-Request: #7", "Merges #9, Backports #7"),
+    (Trailer("pr-url:", Hash), "A (#7)\n\nPR-URL: https://github.com/acme/web/pull/7", "Merges #7"),
+    (Trailer("backport-pr-url:", Hash), "A\n\nPR-URL: #7\nBackport-PR-URL: #9", "Merges #9, Backports #7"),
+    (CopiedId("cherry picked from commit", ""), "A\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a"),
+    (CopiedId("cherry-picked from commit", ""), "A\n\nCherry-picked from commit 4f1c2e9a", "Copies 4f1c2e9a"),
+    (CopiedId("commit ", " upstream"), "A\n\ncommit 4f1c2e9a upstream.", "Copies 4f1c2e9a"),
+    (CopiedId("[ upstream commit", ""), "A\n\n[ Upstream commit 4f1c2e9a ]", "Copies 4f1c2e9a"),
+    (Origin("backport of"), "A\n\nBackport of 4f1c2e9a. A backport of #7.", "Copies 4f1c2e9a, Backports #7"),
+    (BareOrigin("backport "), "A\n\nBackport #7. This backport #8 is small.", "Backports #7, Backports #8"),
+    (Origin("cherry-pick of"), "A\n\nA cherry-pick of #7", "Backports #7"),
+    (Origin("cherry pick of"), "A\n\nCherry pick of #7 #8 on 1.2", "Backports #7, Backports #8"),
+    (ChangeId("change-id:"), "A\n\nChange-Id: I1\nChange-Id: I2", "SameChange 'I2'"),
+    (BackportWord("cherry-pick"), "A (cherry-pick #7 for 1.2) (#9)", "Merges #9, Backports #7"),
+    (BackportWord("cherry pick"), "Cherry pick of PR 7", "Backports 7"),
+    (BackportWord("cherrypick"), "Cherrypick 7", "Backports 7"),
+    (BackportWord("backport"), "[backport 1.2] A, from #7 (#9)", "Merges #9, Backports #7"),
+    (BackportWord("mergify/bp/"), "Merge pull request #9 from acme/mergify/bp/1.2/pr-7", "Merges #9, Backports 7"),
+    (RevertWord("revert"), "Revert \"A (#7)\" (#9)", "Merges #9, Reverts1 'A (#7)', Reverts2 #7"),
+    (RevertWord("undo"), "chore: undo PR 7", "Reverts3 7, Reverts4 'PR 7'"),
+    (RevertWord("back out \""), "Back out \"A\"", "Reverts1 'A'"),
+    (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reapplies1 'A'"),
+    (ReapplyWord("re-apply"), "Re-apply \"A\"", "Reapplies1 'A'"),
+    (ReapplyWord("reland"), "Reland: A", "Reapplies4 'A'"),
+    (ReapplyWord("re-land"), "Re-land \"A\"", "Reapplies1 'A'"),
+    (ReapplyWord("revert^2"), "Revert^2 \"A\"", "Reapplies1 'A'"),
+    (RevertedId("this reverts"), "Revert\n\nThis reverts commit\r\n4f1c2e9a, reversing\nchanges made to 9a9a9a9a.", "Reverts0 4f1c2e9a"),
+    (RevertLine("reverts "), "Revert\n\nReverts acme/web#7", "Reverts6 #7"),
+    (RevertLine("this reverts "), "Revert\n\nThis reverts CL 7.\nThis reverts merge request !8", "Reverts6 7, Reverts6 !8"),
+    (DoubtWord("partial"), "Partially revert \"A (#7)\"", "MayRevert 'A (#7)', MayRevert #7"),
+    (DoubtBefore("not"), "Do not revert \"A\"", "MayRevert 'A'"),
+    (DoubtBefore("don't"), "Don't revert \"A\"", "MayRevert 'A'"),
+    (DoubtBefore("without"), "Fix without reverting \"A\"", "MayRevert 'A'"),
+    (DoubtBefore("before"), "Test before reverting \"A\"", "MayRevert 'A'"),
+    (DoubtBefore("after"), "Fix after reverting \"A\"", "MayRevert 'A'"),
+    (DoubtBefore("for"), "Prepare for revert of #7", "MayRevert #7, MayRevert 'of #7'"),
+    (Rule, "Fix #7, follow (#7) up (#7a)", ""),
+    (Rule, "Revert \"Merge pull request #7 from a/b\"", "Reverts1 'Merge pull request #7 from a/b', Reverts2 #7"),
+    (Rule, "Revert \"Revert \"A\"\" (#11)", "Merges #11, Reverts1 'Revert \"A\"'"),
+    (Rule, "Revert \"Partial backport #7\"", "Reverts1 'Partial backport #7', Mentions #7"),
+    (Rule, "revert: a: b (#7) (#9)", "Merges #9, Follows #7, Reverts4 'a: b (#7)', Reverts5 'a: b'"),
+    (Rule, "revert: a: b (#9)", "Merges #9, Reverts4 'a: b (#9)', Reverts5 'a: b'"),
+    (Rule, "Revert #7 and PR 8", "Reverts3 #7, Reverts3 8, Reverts4 '#7 and PR 8'"),
+    (Rule, "Merge branch 'revert-12345678' into 'main'", "Reverts3 12345678c, Reverts3 12345678"),
+    (Rule, "Merge branch 'revert-16-11-x' into 'main'", ""),
+    (Rule, "Merge pull request #9 from a/revert-8-backport-7", "Merges #9, Reverts3 8"),
+    (Rule, "Merge branch 'cherry-pick-4f1c2e9a-2' into '1.2'", "Copies 4f1c2e9a"),
+    (Rule, "Merge branch 'backport-18-11' into 'main'\n\nBackport 3 fixes, cherry-pick-3.1", ""),
+    (Rule, "A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
+    (Rule, "A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
+    (Rule, "A\n\n> Revert #7\n<li>Revert #8</li>", ""),
+    (Rule, "Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts1 'A'"),
+    (Rule, "Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts3 8"),
+    (Rule, "Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts1 'A'"),
+    (Rule, "A\n\nWe cannot backport #17", ""),
+    (Rule, "Add a test before we reland #57 (#59)", "Merges #59"),
+    (Rule, "Soon we reland \"A\"", ""),
+    (Rule, "[1.2] fix(ui): Reland \"A\"", "Reapplies1 'A'"),
+    (Rule, "revert: add partial indexes\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reverts4 'add partial indexes'"),
+    (Rule, "revert(ui, partial): A", "MayRevert 'A'"),
+    (Rule, "Revert (partially) \"A\"", "MayRevert 'A', MayRevert '(partially) \"A\"'"),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::super::message::{read, title_keys};
+    use super::super::trace::{Key, Number, Target};
+    use super::*;
+    use crate::whereabouts::RepositoryName;
+
+    /// An id of only digits has a `c` after it.
+    fn target(text: &str) -> Target {
+        if let Some(quoted) = text.strip_prefix('\'') {
+            return Target::Text(Key::of([quoted.strip_suffix('\'').unwrap()]));
+        }
+        let (path, digits) = text.split_once(['#', '!']).unwrap_or(("", text));
+        let Ok(value) = digits.parse() else { return Target::commit(text.trim_end_matches('c')).unwrap() };
+        let sign = [('#', Hash), ('!', Bang)].into_iter().find(|(mark, _)| text.contains(*mark));
+        let project = if path.is_empty() { 0 } else { Key::of([path]).project() };
+        Target::Number { number: Number { value, sign: sign.map_or(Sign::Bare, |(_, sign)| sign) }, project }
+    }
+
+    #[test]
+    fn every_example_reads_as_its_row_says() {
+        let repository = RepositoryName::new("acme/web");
+        let mut wrong = Vec::new();
+        for (_, example, reading) in FORMS {
+            let expected = reading.split(", ").filter_map(|trace| trace.split_once(' '));
+            let expected: Vec<_> = expected.map(|(link, text)| (link.to_owned(), target(text))).collect();
+            let name = |link| format!("{link:?}").replace(" { rank: ", "").replace(" }", "");
+            let traces = read(example, Some(&repository)).1;
+            let found: Vec<_> = traces.iter().map(|trace| (name(trace.link), trace.target)).collect();
+            if found != expected {
+                wrong.push(format!("{example}: {found:?}"));
+            }
+        }
+        assert!(wrong.is_empty(), "{wrong:#?}");
+        assert_eq!(forms().count(), FORMS.iter().filter(|(form, ..)| !matches!(form, Rule)).count());
+    }
+
+    #[test]
+    fn no_letter_at_any_place_makes_it_panic() {
+        for (_, example, _) in FORMS {
+            for (place, _) in example.char_indices() {
+                let (start, end) = example.split_at(place);
+                for letter in ["é", "“", "\u{2003}", "\"", "\n"] {
+                    for message in [format!("{start}{letter}{end}"), format!("{start}{letter}")] {
+                        assert!(title_keys(read(&message, None).0).count() < 100);
+                    }
+                }
+            }
+        }
+    }
+}

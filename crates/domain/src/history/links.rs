@@ -1,0 +1,315 @@
+//! Looks up what the traces of messages name: the copies and the reverts of each commit.
+//!
+//! A link to a merge is also one to each of its parts. So whoever follows a commit need not know which merges it was in.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::graph::{Graph, Vertex};
+use super::message::{plain_title, speaks_of_backport, title_keys};
+use super::numbers::Numbers;
+use super::object_id::ObjectId;
+use super::trace::{Key, Link, Number, Target, Trace};
+
+/// Of the commits with a quoted title, so many of the nearest are tried.
+const NAMESAKES_MAX: usize = 200;
+
+/// Reverts of reverts are followed so deep to tell which of two namesakes is in force.
+const REAPPLICATIONS_MAX: usize = 4;
+
+/// The links to parts of merges, in all. It bounds the memory for a history that reverts huge merges over and over.
+const LINKS_TO_PARTS_MAX: usize = 5_000_000;
+
+/// Pairs of a commit and a commit that is linked to it.
+#[derive(Default)]
+pub(super) struct Relation(BTreeSet<(Vertex, Vertex)>);
+
+#[derive(Default)]
+pub(super) struct Links {
+    pub(super) copies: Relation,
+    pub(super) originals: Relation,
+    pub(super) reverts: Relation,
+    pub(super) doubts: Relation,
+    /// The commits that name a number and have not merged it. A report may tell of a merge that git has no trace of.
+    by_number: BTreeSet<(u32, Vertex)>,
+}
+
+/// What a commit does to another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Effect {
+    Doubts,
+    Copies,
+    Reverts,
+}
+
+struct Linker<'a> {
+    graph: &'a Graph,
+    numbers: &'a Numbers,
+    /// The commits with each title that a revert quotes, oldest first.
+    by_title: BTreeMap<Key, Vec<Vertex>>,
+    links: Links,
+    /// Each revert, with the number of commits that it reverts.
+    all_reverts: BTreeMap<Vertex, usize>,
+    links_to_parts: usize,
+}
+
+impl Relation {
+    pub(super) fn of(&self, vertex: Vertex) -> impl Iterator<Item = Vertex> {
+        self.0.range((vertex, Vertex(0))..=(vertex, Vertex(u32::MAX))).map(|(_, other)| *other)
+    }
+}
+
+impl Links {
+    /// Reverts come first: a copy on the same branch counts only after one.
+    pub(super) fn new(graph: &Graph, numbers: &Numbers) -> Self {
+        let (links, all_reverts) = Default::default();
+        let mut linker =
+            Linker { graph, numbers, by_title: quoted_titles(graph), links, all_reverts, links_to_parts: 0 };
+        graph.vertices().for_each(|vertex| linker.link_reverts(vertex));
+        graph.vertices().for_each(|vertex| linker.link_copies(vertex));
+        linker.link_twins(|vertex| graph.record(vertex).authorship);
+        linker.link_twins(|vertex| texts(graph, vertex, |link| link == Link::SameChange).next());
+        linker.links
+    }
+
+    /// The commits that a merge has brought in, without those that cancel each other. Another commit is its own only part.
+    pub(super) fn parts(&self, graph: &Graph, vertex: Vertex) -> Vec<Vertex> {
+        let mut parts: BTreeSet<_> = graph.brought_in(vertex).into_iter().filter(|one| !graph.is_merge(*one)).collect();
+        for part in Vec::from_iter(parts.iter().copied()) {
+            if let Some(revert) = self.reverts.of(part).find(|revert| parts.contains(revert))
+                && parts.remove(&part)
+            {
+                parts.remove(&revert);
+            }
+        }
+        if parts.is_empty() { vec![vertex] } else { parts.into_iter().collect() }
+    }
+
+    /// What the commits that name a number do to the commit that was reported as its merge.
+    pub(super) fn naming(
+        &self,
+        graph: &Graph,
+        numbers: &Numbers,
+        number: Number,
+        merge: Vertex,
+    ) -> Vec<(Vertex, Effect)> {
+        let names_it =
+            |trace: &&Trace| numbers.own(trace.target).is_some_and(|one| number.means(one) || one.means(number));
+        let naming = self.by_number.range((number.value, Vertex(0))..=(number.value, Vertex(u32::MAX)));
+        let naming = naming.map(|(_, vertex)| *vertex).chain(numbers.merge_of(graph, number));
+        let effect = |vertex: Vertex, trace: &Trace| match trace.link {
+            Link::Reverts { .. } => Some(Effect::Reverts),
+            Link::MayRevert => Some(Effect::Doubts),
+            Link::Reapplies { .. } => Some(Effect::Copies),
+            link => {
+                (!numbers.is_imported(vertex) && self.is_backport(graph, link, merge, vertex)).then_some(Effect::Copies)
+            }
+        };
+        let strongest =
+            |vertex| graph.traces(vertex).iter().filter(names_it).filter_map(|trace| effect(vertex, trace)).max();
+        naming.filter(|vertex| *vertex != merge).filter_map(|vertex| Some((vertex, strongest(vertex)?))).collect()
+    }
+
+    /// A number in a message may only refer to a pull request. It means a copy on a branch that lacks the original.
+    fn is_backport(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
+        let is_later = || graph.record(copy).committed_at() >= graph.record(original).committed_at();
+        let has_its_title = || plain_title(graph.title(copy)) == plain_title(graph.title(original));
+        let is_in_time = match link {
+            Link::Backports => true,
+            Link::Merges | Link::Follows => is_later() || has_its_title(),
+            _ => false,
+        };
+        is_in_time
+            && !graph.is_ancestor(copy, original)
+            && !(graph.is_ancestor(original, copy) && self.is_in_force(graph, original, copy, 0))
+    }
+
+    /// Whether no revert before `at` holds.
+    fn is_in_force(&self, graph: &Graph, vertex: Vertex, at: Vertex, depth: usize) -> bool {
+        let holds =
+            |revert| revert != at && graph.is_ancestor(revert, at) && self.is_in_force(graph, revert, at, depth + 1);
+        depth == REAPPLICATIONS_MAX || !self.reverts.of(vertex).any(holds)
+    }
+}
+
+impl Linker<'_> {
+    fn link_reverts(&mut self, vertex: Vertex) {
+        let graph = self.graph;
+        let traces = graph.traces(vertex);
+        let is_of_revert = |trace: &Trace| {
+            matches!(trace.link, Link::Reverts { .. } | Link::Reapplies { .. } | Link::MayRevert | Link::Mentions)
+        };
+        if !traces.iter().any(is_of_revert) {
+            return;
+        }
+        // The commits of a merge say more exactly what it reverts.
+        if graph.brought_in(vertex).iter().any(|part| self.all_reverts.contains_key(part)) {
+            return;
+        }
+        let (named, is_reapplication) = self.named_by_title(vertex);
+        for &(target, by_number) in &named {
+            if !is_reapplication {
+                self.link(Effect::Reverts, target, vertex, by_number);
+                // The only commit of such a merge is the revert, and is the one that people pick.
+                if let [only] = self.links.parts(graph, vertex)[..] {
+                    self.link(Effect::Reverts, target, only, by_number);
+                }
+                continue;
+            }
+            // A revert that has taken out more than this stays in force for the rest.
+            let own = self.links.parts(graph, target).into_iter().filter(|part| *part != target).count() + 1;
+            let is_undone = |revert: &Vertex| self.all_reverts[revert] <= own && graph.is_ancestor(*revert, vertex);
+            for revert in Vec::from_iter(self.links.reverts.of(target).filter(is_undone)) {
+                self.link(Effect::Reverts, revert, vertex, false);
+            }
+            self.link(Effect::Copies, target, vertex, by_number);
+        }
+        for trace in traces
+            .iter()
+            .filter(|trace| trace.link == Link::MayRevert || (trace.link == Link::Mentions && named.is_empty()))
+        {
+            let Some(target) = self.resolve(vertex, trace) else { continue };
+            let by_number = matches!(trace.target, Target::Number { .. });
+            let is_fact = trace.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
+            self.link(if is_fact { Effect::Reverts } else { Effect::Doubts }, target, vertex, by_number);
+        }
+    }
+
+    /// The targets of the first form that names an ancestor, or else of the first that names anything: a revert that was picked onto
+    /// another branch names a commit of the first one. Each comes with whether a number has named it.
+    fn named_by_title(&self, vertex: Vertex) -> (Vec<(Vertex, bool)>, bool) {
+        let mut by_rank = BTreeMap::<_, Vec<_>>::new();
+        for trace in self.graph.traces(vertex) {
+            if let Link::Reverts { rank } | Link::Reapplies { rank } = trace.link
+                && let Some(target) = self.resolve(vertex, trace)
+            {
+                let is_reapplication = matches!(trace.link, Link::Reapplies { .. });
+                by_rank
+                    .entry((rank, is_reapplication))
+                    .or_default()
+                    .push((target, matches!(trace.target, Target::Number { .. })));
+            }
+        }
+        let names_ancestor =
+            |targets: &[(Vertex, bool)]| targets.iter().any(|(one, _)| self.graph.is_ancestor(*one, vertex));
+        let first = by_rank.iter().find(|(_, targets)| names_ancestor(targets)).or(by_rank.first_key_value());
+        first.map_or((Vec::new(), false), |((_, is_reapplication), targets)| (targets.clone(), *is_reapplication))
+    }
+
+    fn link_copies(&mut self, vertex: Vertex) {
+        for trace in self.graph.traces(vertex) {
+            let original = self.resolve(vertex, trace);
+            if let Some(number) = self.numbers.own(trace.target)
+                && (trace.link != Link::Merges || original.is_some())
+            {
+                self.links.by_number.insert((number.value, vertex));
+            }
+            let Some(original) = original else { continue };
+            if trace.link == Link::Copies {
+                self.link(Effect::Copies, original, vertex, false);
+            } else if !self.numbers.is_imported(vertex)
+                && self.links.is_backport(self.graph, trace.link, original, vertex)
+            {
+                self.link(Effect::Copies, original, vertex, true);
+            }
+        }
+    }
+
+    /// Commits with the same key are copies of the first one. That is a copy of each of them too, as when a fix of a release
+    /// goes forward, unless they call themselves backports. Two pull requests on one line are two changes.
+    fn link_twins(&mut self, key: impl Fn(Vertex) -> Option<Key>) {
+        let graph = self.graph;
+        let mut keyed: Vec<_> = graph.vertices().filter_map(|vertex| Some((key(vertex)?, vertex))).collect();
+        keyed.sort_unstable();
+        for twins in keyed.chunk_by(|one, next| one.0 == next.0) {
+            let first = twins[0].1;
+            for other in twins[1..].iter().map(|(_, other)| *other).filter(|other| !graph.is_merge(*other)) {
+                let is_on_its_line = graph.is_ancestor(first, other);
+                let [own, others] = [first, other].map(|one| self.numbers.claimed_by(graph, one).next());
+                if is_on_its_line && own.zip(others).is_some_and(|(own, others)| own != others) {
+                    continue;
+                }
+                self.link(Effect::Copies, first, other, false);
+                let mut with_its_merge = [other].into_iter().chain(graph.merged_by(other));
+                let is_backport = with_its_merge.any(|one| speaks_of_backport(graph.title(one)));
+                if !is_backport && !is_on_its_line && !graph.is_merge(first) {
+                    self.link(Effect::Copies, other, first, false);
+                }
+            }
+        }
+    }
+
+    /// What a trace of a commit names, other than that commit.
+    fn resolve(&self, vertex: Vertex, trace: &Trace) -> Option<Vertex> {
+        let graph = self.graph;
+        let found = match (trace.target, trace.link) {
+            (Target::Number { .. }, _) => self.numbers.merge_of(graph, self.numbers.own(trace.target)?),
+            (Target::Commit { bytes, digits }, _) => graph.find(ObjectId::of_shortened(bytes, digits)),
+            (Target::Text(_), Link::SameChange) => None,
+            (Target::Text(title), link) => {
+                let namesakes = self.by_title.get(&title)?;
+                let older =
+                    namesakes[..namesakes.partition_point(|one| *one < vertex)].iter().rev().take(NAMESAKES_MAX);
+                let mut ancestors = older.copied().filter(|one| graph.is_ancestor(*one, vertex)).peekable();
+                let newest = ancestors.peek().copied();
+                let is_reapplication = matches!(link, Link::Reapplies { .. });
+                ancestors.find(|one| self.links.is_in_force(graph, *one, vertex, 0) != is_reapplication).or(newest)
+            }
+        };
+        found.filter(|found| *found != vertex)
+    }
+
+    /// A number names a whole pull request, which may be several commits in a row.
+    fn link(&mut self, effect: Effect, target: Vertex, by: Vertex, by_number: bool) {
+        let graph = self.graph;
+        let mut targets = vec![target];
+        if self.links_to_parts < LINKS_TO_PARTS_MAX {
+            let whole = if by_number { in_a_row(graph, self.numbers, target) } else { vec![target] };
+            targets.extend(whole.into_iter().flat_map(|one| self.links.parts(graph, one)).filter(|one| *one != target));
+            self.links_to_parts += targets.len() - 1;
+        }
+        for target in targets.into_iter().filter(|target| *target != by) {
+            match effect {
+                Effect::Reverts => {
+                    let is_new = self.links.reverts.0.insert((target, by));
+                    *self.all_reverts.entry(by).or_default() += usize::from(is_new);
+                }
+                Effect::Doubts => drop(self.links.doubts.0.insert((target, by))),
+                Effect::Copies if self.links.reverts.0.contains(&(target, by)) => {}
+                Effect::Copies => {
+                    self.links.copies.0.insert((target, by));
+                    self.links.originals.0.insert((by, target));
+                }
+            }
+        }
+    }
+}
+
+/// A commit, and those right before it that have its number, as when each commit of a rebased pull request gets a trailer.
+pub(super) fn in_a_row(graph: &Graph, numbers: &Numbers, last: Vertex) -> Vec<Vertex> {
+    let own = numbers.claimed_by(graph, last).next();
+    let has_its_number = |vertex: &Vertex| own.is_some() && numbers.claimed_by(graph, *vertex).next() == own;
+    [last].into_iter().chain(graph.line(last).skip(1).take_while(has_its_number)).collect()
+}
+
+fn texts(graph: &Graph, vertex: Vertex, is_wanted: fn(Link) -> bool) -> impl Iterator<Item = Key> {
+    graph.traces(vertex).iter().filter_map(move |trace| match trace.target {
+        Target::Text(key) if is_wanted(trace.link) => Some(key),
+        _ => None,
+    })
+}
+
+fn quoted_titles(graph: &Graph) -> BTreeMap<Key, Vec<Vertex>> {
+    let quoted = graph.vertices().flat_map(|vertex| texts(graph, vertex, |link| link != Link::SameChange));
+    let mut by_title: BTreeMap<_, _> = quoted.map(|key| (key, Vec::new())).collect();
+    if by_title.is_empty() {
+        return by_title;
+    }
+    for vertex in graph.vertices() {
+        for key in title_keys(graph.title(vertex)) {
+            if let Some(namesakes) = by_title.get_mut(&key).filter(|namesakes| namesakes.last() != Some(&vertex)) {
+                namesakes.push(vertex);
+            }
+        }
+    }
+    by_title
+}

@@ -1,0 +1,465 @@
+//! Reads the message of a commit, in the forms of [`super::forms`].
+
+use std::iter::successors;
+
+use super::forms::{Form, forms};
+use super::references::{References, clip, commit, digits, number, places, split_word, strip};
+use super::trace::{Key, Link, Sign, Target, Trace};
+use crate::whereabouts::RepositoryName;
+
+const TRACES_MAX: usize = 256;
+/// So many groups at the end of a title are read.
+const GROUPS_MAX: usize = 16;
+/// So many bytes of a title are searched for references.
+const TITLE_MAX: usize = 4096;
+/// A reference that begins so soon after a word for a revert is mentioned.
+const NEAR: usize = 90;
+
+/// The title of a message, and its traces.
+pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) -> (&'a str, Vec<Trace>) {
+    let (title, body) = first_line(message);
+    let mut reader = Reader { references: References(repository), traces: Vec::new() };
+    let wrapper = Wrapper::of(title, reader.references);
+    let text = wrapper.as_ref().map_or(title, |wrapper| wrapper.title.unwrap_or_else(|| first_line(body).0));
+    let text = text.to_ascii_lowercase();
+    let branch = wrapper.as_ref().map_or("", |wrapper| wrapper.branch).to_ascii_lowercase();
+    let body = own_words(body);
+    reader.merges(title, wrapper.as_ref(), &body);
+    let (in_text, in_branch) = (Undoing::of(&text).filter(Undoing::counts_in_title), Undoing::of(&branch));
+    reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply));
+    reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
+    reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
+    reader.doubts(in_text.map(|_| text.as_str()), &body);
+    (title, reader.traces)
+}
+
+/// Every key under which a revert could quote this title.
+pub(super) fn title_keys(title: &str) -> impl Iterator<Item = Key> {
+    let inner = Wrapper::of(title, References(None)).and_then(|wrapper| wrapper.title);
+    let mut keys = Vec::new();
+    for whole in [title].into_iter().chain(inner) {
+        for text in [whole].into_iter().chain(groups(whole).map(|(rest, _)| rest)) {
+            let untagged = without_tag(text);
+            let unscoped = untagged.split_once(": ").filter(|(scope, _)| !scope.contains([' ', '"']));
+            let shorter = [Some(untagged).filter(|it| it.len() < text.len()), unscoped.map(|(_, rest)| rest)];
+            let texts = [text].into_iter().chain(shorter.into_iter().flatten());
+            keys.extend(texts.filter(|text| !text.is_empty()).map(|text| Key::of([text])));
+        }
+    }
+    keys.sort_unstable();
+    keys.dedup();
+    keys.into_iter()
+}
+
+/// The title without `[1.2] ` before it and `(#7)` after it.
+pub(super) fn plain_title(title: &str) -> &str {
+    without_tag(without_groups(title))
+}
+
+pub(super) fn speaks_of_backport(title: &str) -> bool {
+    let title = title.to_ascii_lowercase();
+    forms().any(|form| matches!(form, Form::BackportWord(word) if title.contains(word)))
+}
+
+/// What a commit shares with its copies.
+pub(super) fn authorship_key(authorship: &str, title: &str) -> Key {
+    Key::of([authorship, plain_title(title)])
+}
+
+fn first_line(text: &str) -> (&str, &str) {
+    let text = text.trim_start();
+    let (line, rest) = text.split_once('\n').unwrap_or((text, ""));
+    (line.trim_end(), rest)
+}
+
+/// The body in lower case, without what it quotes from mails and release notes.
+fn own_words(body: &str) -> String {
+    let body = body.to_ascii_lowercase();
+    if !body.contains('>') && !body.contains("<a href") {
+        return body;
+    }
+    let is_quote = |line: &str| line.trim_start().starts_with('>') || line.contains("<a href") || line.contains("<li>");
+    body.split_inclusive('\n').filter(|line| !is_quote(line)).collect()
+}
+
+fn without_tag(title: &str) -> &str {
+    title.strip_prefix('[').and_then(|rest| rest.split_once("] ")).map_or(title, |(_, rest)| rest.trim_start())
+}
+
+fn without_groups(title: &str) -> &str {
+    groups(title).last().map_or(title, |(rest, _)| rest)
+}
+
+/// The groups at the end, last first: what is before each, and its number. `(cherry-pick #7 for 1.2)` has none.
+fn groups(title: &str) -> impl Iterator<Item = (&str, Option<Target>)> {
+    successors(split_group(title), |(rest, _)| split_group(rest)).take(GROUPS_MAX)
+}
+
+fn split_group(title: &str) -> Option<(&str, Option<Target>)> {
+    let (rest, inside) = title.strip_suffix(')')?.rsplit_once('(')?;
+    let number = forms().find_map(|form| match form {
+        Form::Group(start, sign) => match digits(strip(inside, start)?)? {
+            (value, "") => Some(Some(number(value, sign))),
+            _ => None,
+        },
+        Form::BackportWord(word) => strip(inside, word).map(|_| None),
+        _ => None,
+    })?;
+    Some((rest.trim_end(), number))
+}
+
+fn begins_line(before: &str) -> bool {
+    matches!(before.trim_end_matches([' ', '\t']).bytes().last(), None | Some(b'\n'))
+}
+
+fn ends_with_this(before: &str) -> bool {
+    before.trim_end().strip_suffix("this").is_some_and(|rest| !rest.ends_with(char::is_alphanumeric))
+}
+
+/// What follows `start` in each line that begins with it, after the length of the text before.
+fn lines_after<'a>(body: &'a str, start: &'a str) -> impl Iterator<Item = (usize, &'a str)> {
+    places(body, start).filter(|(before, _)| begins_line(before)).map(|(before, rest)| (before.len(), rest))
+}
+
+/// The parts of a title that a forge wrote.
+#[derive(Default)]
+struct Wrapper<'a> {
+    numbers: Vec<Target>,
+    title: Option<&'a str>,
+    branch: &'a str,
+    /// Whether numbers at the end are something else than pull requests.
+    ignores_groups: bool,
+}
+
+impl<'a> Wrapper<'a> {
+    fn of(title: &'a str, references: References<'_>) -> Option<Self> {
+        forms().find_map(|form| match form {
+            Form::Wrapper(pattern) if pattern.as_bytes().first() == title.as_bytes().first() => {
+                Self::matching(pattern, title, references)
+            }
+            _ => None,
+        })
+    }
+
+    fn matching(pattern: &str, title: &'a str, references: References<'_>) -> Option<Self> {
+        let mut parts = pattern.split('{');
+        let mut rest = title.strip_prefix(parts.next()?)?;
+        let mut wrapper = Self::default();
+        for part in parts {
+            let (name, literal) = part.split_once('}')?;
+            let end = match name {
+                "number" | "digits" => {
+                    let bare = || digits(rest).map(|(value, after)| (number(value, Sign::Hash), after));
+                    let (target, after) = if name == "digits" { bare() } else { references.marked(rest) }?;
+                    wrapper.numbers.push(target);
+                    rest.len() - after.len()
+                }
+                _ if literal.is_empty() => rest.len(),
+                "title" => rest.rfind(literal)?,
+                _ => rest.find(literal)?,
+            };
+            let (value, after) = rest.split_at(end);
+            match name {
+                "title" | "whole title" => (wrapper.title, wrapper.ignores_groups) = (Some(value), name != "title"),
+                "branch" => wrapper.branch = value.split(' ').next()?,
+                "numbers" => {
+                    for word in value.split_whitespace().take(TRACES_MAX) {
+                        wrapper.numbers.push(references.marked(word)?.0);
+                    }
+                }
+                _ => {}
+            }
+            rest = after.strip_prefix(literal)?;
+        }
+        rest.is_empty().then_some(wrapper)
+    }
+}
+
+/// A title or the name of a branch, around its first word for a revert or a reapply.
+struct Undoing<'a> {
+    before: &'a str,
+    after: &'a str,
+    is_reapply: bool,
+    is_doubtful: bool,
+}
+
+impl<'a> Undoing<'a> {
+    fn of(text: &'a str) -> Option<Self> {
+        let found = forms().filter_map(|form| match form {
+            Form::RevertWord(word) => Some((places(text, word).next()?, false)),
+            Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
+            _ => None,
+        });
+        let ((before, after), is_reapply) = found.min_by_key(|((before, after), _)| (before.len(), after.len()))?;
+        let opens_quote = text[..text.len() - after.len()].ends_with('"');
+        let after = if opens_quote { &text[text.len() - after.len() - 1..] } else { after };
+        let after = after.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
+        let previous = before.trim_end_matches([' ', '-', '_']).rsplit([' ', '-', '_', '/', '(', '[', ':']).next();
+        let last = before.rsplit(|letter: char| !letter.is_alphanumeric()).find(|word| !word.is_empty());
+        let next = after.trim_start_matches([' ', '-', '_', '/', '(', '[', ']', '!', ':']);
+        let scope = after.strip_prefix('(').and_then(|rest| rest.split_once(')')).map_or("", |(scope, _)| scope);
+        let is_doubtful = forms().any(|form| match form {
+            Form::DoubtBefore(word) => previous == Some(word),
+            Form::DoubtWord(word) => {
+                last.is_some_and(|last| last.starts_with(word)) || next.starts_with(word) || scope.contains(word)
+            }
+            _ => false,
+        });
+        Some(Self { before, after, is_reapply, is_doubtful })
+    }
+
+    /// Only a `[tag]` and a `scope:` may be before a word for a reapply.
+    fn counts_in_title(&self) -> bool {
+        let tagged = self.before.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+        let rest = tagged.map_or(self.before, |(_, rest)| rest).trim();
+        let is_scope = |scope: &str| !scope.split_once('(').map_or(scope, |(kind, _)| kind).contains([' ', '"']);
+        !self.is_reapply || rest.is_empty() || rest.strip_suffix(':').is_some_and(is_scope)
+    }
+
+    /// What follows the word, and the `(scope)!: ` of a conventional commit.
+    fn rest(&self) -> &'a str {
+        let scoped = self.after.strip_prefix('(').and_then(|rest| rest.split_once(':')).map(|(_, rest)| rest);
+        scoped.unwrap_or(self.after).trim_start_matches(['!', ':', ']', ' '])
+    }
+
+    /// What is before, inside and after the outermost quotes. A forge may have cut off the closing one.
+    fn quoted(&self) -> Option<(&'a str, &'a str, &'a str)> {
+        let rest = self.rest();
+        let other = [('\'', '\''), ('`', '`'), ('“', '”')].into_iter().find(|(open, _)| rest.starts_with(*open));
+        let (open, close) = other.unwrap_or(('"', '"'));
+        let (before, inside) = rest.split_once(open)?;
+        let (inside, after) = inside.rsplit_once(close).unwrap_or((inside, ""));
+        Some((before, inside, after))
+    }
+
+    fn outside_quotes(&self) -> [&'a str; 2] {
+        self.quoted().map_or([self.after, ""], |(before, _, after)| [before, after])
+    }
+
+    const fn link(&self, rank: u8) -> Link {
+        if self.is_reapply { Link::Reapplies { rank } } else { Link::Reverts { rank } }
+    }
+}
+
+struct Reader<'a> {
+    references: References<'a>,
+    traces: Vec<Trace>,
+}
+
+impl Reader<'_> {
+    fn add(&mut self, link: Link, targets: impl IntoIterator<Item = Target>) {
+        for target in targets {
+            if self.traces.len() == TRACES_MAX {
+                return;
+            }
+            let is_weak = matches!(link, Link::MayRevert | Link::Mentions);
+            let is_repeated = |known: &Trace| match known.link {
+                // `revert: Log in (#7) (#9)` may revert what it follows.
+                Link::Follows if link != Link::Mentions => known.link == link,
+                _ => known.link == link || known.link == Link::Merges || is_weak,
+            };
+            if !self.traces.iter().any(|known| is_same(target, known.target) && is_repeated(known)) {
+                self.traces.push(Trace { link, target });
+            }
+        }
+    }
+
+    fn merges(&mut self, title: &str, wrapper: Option<&Wrapper<'_>>, body: &str) {
+        self.add(Link::Merges, wrapper.iter().flat_map(|wrapper| wrapper.numbers.iter().copied()));
+        if !wrapper.is_some_and(|wrapper| wrapper.ignores_groups) {
+            for (place, (_, number)) in groups(title).enumerate() {
+                self.add(if place == 0 && self.traces.is_empty() { Link::Merges } else { Link::Follows }, number);
+            }
+        }
+        let mut trailers = Vec::new();
+        for form in forms() {
+            let Form::Trailer(start, sign) = form else { continue };
+            for (place, rest) in lines_after(body, start) {
+                let rest = rest.trim_start_matches([' ', '\t', '<']);
+                let bare = || digits(rest).map(|(value, _)| number(value, sign));
+                let target = self.references.marked(rest).map(|(target, _)| target).or_else(bare);
+                trailers.extend(target.filter(|target| sign_of(*target).is_some()).map(|target| (place, target)));
+            }
+        }
+        trailers.sort_unstable_by_key(|(place, _)| *place);
+        if let Some((_, last)) = trailers.pop() {
+            let is_taken = self.traces.iter().any(|it| it.link == Link::Merges && sign_of(it.target) == sign_of(last));
+            self.add(if is_taken { Link::Backports } else { Link::Merges }, [last]);
+        }
+        self.add(Link::Backports, trailers.into_iter().map(|(_, target)| target));
+    }
+
+    fn add_origins(&mut self, targets: Vec<Target>) {
+        for target in targets {
+            self.add(if sign_of(target).is_some() { Link::Backports } else { Link::Copies }, [target]);
+        }
+    }
+
+    fn copies(&mut self, body: &str, is_revert: bool) {
+        for form in forms() {
+            match form {
+                Form::CopiedId(start, end) if body.contains(end) => {
+                    for (_, rest) in places(body, start).take(TRACES_MAX) {
+                        let (word, rest) = split_word(rest.trim_start());
+                        self.add(Link::Copies, commit(word).filter(|_| rest.starts_with(end)));
+                    }
+                }
+                Form::Origin(start) | Form::BareOrigin(start) if !is_revert => {
+                    let is_anywhere = matches!(form, Form::Origin(_));
+                    let counts = |before| is_anywhere || begins_line(before) || ends_with_this(before);
+                    for (_, rest) in places(body, start).filter(|(before, _)| counts(before)).take(TRACES_MAX) {
+                        self.add_origins(self.references.leading(rest, false));
+                    }
+                }
+                Form::ChangeId(start) => {
+                    let id = lines_after(body, start).last().and_then(|(_, rest)| rest.lines().next()).map(str::trim);
+                    self.add(Link::SameChange, id.filter(|id| !id.is_empty()).map(|id| Target::Text(Key::of([id]))));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn backports(&mut self, title: &str, undoing: Option<&Undoing<'_>>, branch: &str) {
+        let texts = undoing.map_or([title, "", ""], |undoing| {
+            let [before, after] = undoing.outside_quotes();
+            // `Revert the backport of #7` is no backport.
+            [undoing.before, before.find('(').map_or("", |place| &before[place..]), after]
+        });
+        let (mut direct, mut in_title, mut in_branch) = (Vec::new(), false, false);
+        for form in forms() {
+            let Form::BackportWord(word) = form else { continue };
+            for (text, is_title) in texts.into_iter().map(|text| (text, true)).chain([(branch, false)]) {
+                for (_, rest) in places(clip(text, TITLE_MAX), word) {
+                    *(if is_title { &mut in_title } else { &mut in_branch }) = true;
+                    let rest = rest.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
+                    let rest = if is_title { without_groups(rest) } else { rest };
+                    direct.extend(self.references.leading(rest, true));
+                }
+            }
+        }
+        if in_branch {
+            let numbers = places(branch, "pr-").take(TRACES_MAX).filter_map(|(_, rest)| digits(rest));
+            direct.extend(numbers.map(|(value, _)| number(value, Sign::Bare)));
+        }
+        if in_title && direct.is_empty() && undoing.is_none() {
+            direct = self.references.within(title, TITLE_MAX);
+            direct.retain(|target| sign_of(*target).is_some());
+        }
+        self.add_origins(direct);
+    }
+
+    fn reverts(&mut self, title: Option<&Undoing<'_>>, branch: Option<&Undoing<'_>>, body: &str) {
+        let Some(first) = title.or(branch) else { return };
+        let references = self.references;
+        let mut add = |link: Link, targets: Vec<Target>| match link {
+            _ if !first.is_doubtful => self.add(link, targets),
+            Link::Reverts { .. } => self.add(Link::MayRevert, targets),
+            _ => {}
+        };
+        for form in forms() {
+            let Form::RevertedId(start) = form else { continue };
+            for (_, rest) in places(body, start).take(TRACES_MAX) {
+                let mut ids = references.leading(rest, false);
+                ids.retain(|target| rest.trim_start().starts_with("commit") && sign_of(*target).is_none());
+                add(Link::Reverts { rank: 0 }, ids);
+            }
+        }
+        if let Some(title) = title {
+            let text = |text: &str| Vec::from_iter((!text.is_empty()).then(|| Target::Text(Key::of([text]))));
+            let (rest, quoted) = (title.rest(), title.quoted());
+            if let Some((_, inside, _)) = quoted {
+                add(title.link(1), text(inside.trim()));
+                add(title.link(2), Vec::from_iter(own_number(inside, references)));
+            }
+            add(title.link(3), references.leading(without_groups(rest), false));
+            if quoted.is_none_or(|(before, ..)| !before.is_empty()) {
+                let shorter = groups(rest).next().filter(|_| groups(rest).nth(1).is_some());
+                add(title.link(4), text(shorter.map_or(rest, |(rest, _)| rest)));
+                if without_groups(rest) != rest {
+                    add(title.link(5), text(without_groups(rest)));
+                }
+            }
+        }
+        if let Some(branch) = branch {
+            add(branch.link(3), references.leading(branch.after, true));
+        }
+        for form in forms() {
+            let Form::RevertLine(start) = form else { continue };
+            for (_, rest) in lines_after(body, start).take(TRACES_MAX) {
+                let mut numbers = references.leading(rest, false);
+                numbers.retain(|target| sign_of(*target).is_some());
+                add(first.link(6), numbers);
+            }
+        }
+    }
+
+    fn doubts(&mut self, title_of_revert: Option<&str>, body: &str) {
+        let rests = places(body, "revert").take(TRACES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
+        for rest in &rests {
+            self.add(Link::MayRevert, self.references.leading(rest, false));
+        }
+        for rest in rests {
+            // After this word, git names the parent that stays.
+            let end = clip(rest, NEAR).find("reversing").unwrap_or(NEAR);
+            self.add(Link::Mentions, self.references.within(rest, end));
+        }
+        if let Some(title) = title_of_revert {
+            self.add(Link::Mentions, self.references.within(title, TITLE_MAX));
+        }
+    }
+}
+
+/// The number that a quoted title had as its own.
+fn own_number(title: &str, references: References<'_>) -> Option<Target> {
+    // The patterns begin with a capital, which the quote has lost.
+    let in_wrapper = forms().find_map(|form| match form {
+        Form::Wrapper(pattern) => Wrapper::matching(&pattern.to_ascii_lowercase(), title, references),
+        _ => None,
+    });
+    let in_wrapper = in_wrapper.and_then(|wrapper| wrapper.numbers.last().copied());
+    in_wrapper.or_else(|| groups(title).find_map(|(_, number)| number))
+}
+
+const fn sign_of(target: Target) -> Option<Sign> {
+    match target {
+        Target::Number { number, .. } => Some(number.sign),
+        Target::Commit { .. } | Target::Text(_) => None,
+    }
+}
+
+fn is_same(written: Target, known: Target) -> bool {
+    match (written, known) {
+        (Target::Number { number, project }, Target::Number { number: own, project: its }) => {
+            number.means(own) && project == its
+        }
+        _ => written == known,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_title_is_found_under_what_a_revert_quotes() {
+        let title = "[1.2] ui: Log in (#7) (cherry-pick #7 for 1.2) (#9)";
+        for quote in [title, "ui: Log in (#7)", "[1.2] ui: Log in", "log in"] {
+            assert!(title_keys(title).any(|key| key == Key::of([quote])), "{quote}");
+        }
+        assert!(title_keys("Merged PR 7: Log in").any(|key| key == Key::of(["Log in"])));
+        assert_eq!(plain_title(title), "ui: Log in");
+        assert_eq!(authorship_key("a", title), authorship_key("a", "ui: Log in (#7)"));
+        assert_ne!(authorship_key("a", title), authorship_key("b", title));
+    }
+
+    #[test]
+    fn huge_messages_have_few_traces() {
+        for piece in ["revert #N ", " (#N)", "\nPR-URL: #N", "backport ", "é", "revert-", "commit  ", " "] {
+            let text: String = (1..30_000).map(|count| piece.replace('N', &count.to_string())).collect();
+            let message = format!("Revert {text}\n\n{text}");
+            let (title, traces) = read(&message, None);
+            assert!(traces.len() <= TRACES_MAX && title_keys(title).count() <= TRACES_MAX);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Which commit has merged the pull request with a number.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::graph::{Graph, Vertex};
+use super::message::plain_title;
+use super::trace::{Link, Number, Sign, Target};
+
+/// A name in so many trailers is no stray one.
+const TRAILERS_OF_AN_ALIAS_MIN: usize = 20;
+
+#[derive(Default)]
+pub(super) struct Numbers {
+    /// The commits that give a number as their own, sorted.
+    claims: Vec<(Number, Vertex)>,
+    /// Other names of the repository, as before a rename or at a mirror.
+    aliases: BTreeSet<u32>,
+    /// By vertex.
+    standings: Vec<Standing>,
+}
+
+/// Of several commits with one number, that with the highest standing has merged it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    /// It came with the history of another repository, and has its numbers.
+    Imported,
+    Elsewhere,
+    InsideMerge,
+    OnBranch,
+    OnTrunk,
+}
+
+impl Numbers {
+    pub(super) fn new(graph: &Graph, branch_heads: impl Iterator<Item = Vertex>) -> Self {
+        let mut numbers =
+            Self { claims: Vec::new(), aliases: aliases(graph), standings: standings(graph, branch_heads) };
+        let of_commit = |vertex| numbers.claimed_by(graph, vertex).map(move |number| (number, vertex));
+        let mut claims: Vec<_> = graph.vertices().flat_map(of_commit).collect();
+        claims.sort_unstable();
+        claims.dedup();
+        numbers.claims = claims;
+        numbers
+    }
+
+    /// The number in a target, unless it is one of another repository.
+    pub(super) fn own(&self, target: Target) -> Option<Number> {
+        match target {
+            Target::Number { number, project } if project == 0 || self.aliases.contains(&project) => Some(number),
+            _ => None,
+        }
+    }
+
+    pub(super) fn claimed_by(&self, graph: &Graph, vertex: Vertex) -> impl Iterator<Item = Number> {
+        graph
+            .traces(vertex)
+            .iter()
+            .filter(|trace| trace.link == Link::Merges)
+            .filter_map(|trace| self.own(trace.target))
+    }
+
+    pub(super) fn is_imported(&self, vertex: Vertex) -> bool {
+        self.standings[vertex.index()] == Standing::Imported
+    }
+
+    /// Among equals the newest counts, as older ones are of the project that was forked. If it was merged again, the first time counts.
+    pub(super) fn merge_of(&self, graph: &Graph, wanted: Number) -> Option<Vertex> {
+        let from = self.claims.partition_point(|(number, _)| number.value < wanted.value);
+        let claims = self.claims[from..].iter().take_while(|(number, _)| number.value == wanted.value);
+        let claims = claims.filter(|(number, _)| wanted.means(*number)).map(|&(number, vertex)| {
+            let is_revert = graph.traces(vertex).iter().any(|trace| matches!(trace.link, Link::Reverts { .. }));
+            ((number.sign == Sign::Bang, self.standings[vertex.index()], Reverse(is_revert)), vertex)
+        });
+        let (best, newest) = claims.clone().max()?;
+        let title = plain_title(graph.title(newest));
+        let same = claims.filter(|(rank, vertex)| *rank == best && plain_title(graph.title(*vertex)) == title);
+        same.map(|(_, vertex)| vertex).min()
+    }
+}
+
+/// A security fork has numbers of its own, and few trailers. So another name counts if it has a tenth of them.
+fn aliases(graph: &Graph) -> BTreeSet<u32> {
+    let mut counts = BTreeMap::<u32, usize>::new();
+    for trace in graph.vertices().filter(|vertex| graph.is_on_trunk(*vertex)).flat_map(|vertex| graph.traces(vertex)) {
+        if let (Link::Merges, Target::Number { project, .. }) = (trace.link, trace.target) {
+            *counts.entry(project).or_default() += 1;
+        }
+    }
+    let has_full_name = graph.commits.repository().is_some_and(|name| name.as_str().contains('/'));
+    let count_min = (counts.values().sum::<usize>() / 10).max(if has_full_name { TRAILERS_OF_AN_ALIAS_MIN } else { 1 });
+    counts.into_iter().filter(|(_, count)| *count >= count_min).map(|(project, _)| project).collect()
+}
+
+fn standings(graph: &Graph, branch_heads: impl Iterator<Item = Vertex>) -> Vec<Standing> {
+    let mut standings = Vec::with_capacity(graph.len());
+    for vertex in graph.vertices() {
+        let first_parent = graph.parents(vertex).first().map(|parent| standings[parent.index()]);
+        standings.push(match first_parent {
+            _ if graph.is_on_trunk(vertex) => Standing::OnTrunk,
+            _ if !graph.is_in_default_branch(vertex) => Standing::Elsewhere,
+            None | Some(Standing::Imported) => Standing::Imported,
+            Some(_) => Standing::InsideMerge,
+        });
+    }
+    for vertex in branch_heads.collect::<BTreeSet<_>>() {
+        for vertex in graph.line(vertex) {
+            match &mut standings[vertex.index()] {
+                standing @ (Standing::Elsewhere | Standing::InsideMerge) => *standing = Standing::OnBranch,
+                _ => break,
+            }
+        }
+    }
+    standings
+}

@@ -1,0 +1,287 @@
+//! Follows one change through the graph, to tell for every commit whether it contains the change.
+//!
+//! Few commits matter to a change: itself, its copies, their reverts, and the reverts of those. They are its *events*. Commits that descend
+//! from the same events and have the same parts are a *region*. One pass from the first event on assigns the regions. Where a merge joins
+//! two of them, the side that differs from their common ancestors wins, as it does in git's merge of the files.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::commits::small;
+use super::graph::{Graph, Vertex};
+use super::links::{Effect, Links};
+
+/// A set of the parts of a change, a bit for each.
+type Parts = u128;
+
+/// A merge with more commits is followed as a whole.
+const COMMITS_OF_A_MERGE_MAX: usize = 10_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Presence {
+    Present,
+    Reverted,
+    Absent,
+}
+
+/// Each has the commit that causes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Doubt {
+    MayBeReverted(Vertex),
+    PartlyReverted(Vertex),
+    PartlyCopied(Vertex),
+}
+
+/// What a commit has of a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Finding {
+    pub presence: Presence,
+    /// The change itself, or the copy or revert that decides.
+    pub cause: Option<Vertex>,
+    /// Whether it descends from the change itself.
+    pub has_original: bool,
+    pub doubt: Option<Doubt>,
+}
+
+/// Where a change is in one history.
+#[derive(Debug)]
+pub struct Reach {
+    /// The commit of the change.
+    pub origin: Vertex,
+    /// The first event. No earlier commit has anything of the change.
+    start: usize,
+    /// By vertex from `start` on: an index into `stretches`.
+    stretch_of: Vec<u32>,
+    stretches: Vec<Stretch>,
+    regions: Vec<Region>,
+    all_parts: Parts,
+}
+
+/// Commits of one region that follow each other on first-parent lines.
+#[derive(Debug)]
+struct Stretch {
+    region: usize,
+    first: Vertex,
+    /// That of the first parent of `first`.
+    before: u32,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Region {
+    /// A bit for each.
+    events: Vec<u64>,
+    present: Parts,
+    reverted: Parts,
+    cause: Option<Vertex>,
+    has_original: bool,
+    doubt: Option<Vertex>,
+}
+
+/// What a commit does to each part.
+#[derive(Debug, Clone, Copy, Default)]
+struct Event {
+    adds: Parts,
+    removes: Parts,
+    doubts: Parts,
+}
+
+type Effects = BTreeMap<Vertex, Effect>;
+
+/// The regions with each set of events. There are several only if the order of merges decides whether a revert holds.
+type ByEvents = BTreeMap<Vec<u64>, Vec<usize>>;
+
+impl Reach {
+    /// `named` are commits that act on the whole change, and that `links` lacks. `head` has all parts before their merge.
+    pub(super) fn new(
+        graph: &Graph,
+        links: &Links,
+        origin: Vertex,
+        head: Option<Vertex>,
+        parts: &[Vertex],
+        named: &[(Vertex, Effect)],
+    ) -> Self {
+        let of_parts =
+            |parts: &[Vertex]| parts.iter().map(|part| effects(links, *part, named)).collect::<BTreeSet<_>>();
+        // Parts with the same copies and reverts share a bit.
+        let groups = Some(parts).filter(|parts| parts.len() <= COMMITS_OF_A_MERGE_MAX).map(of_parts);
+        let groups =
+            groups.filter(|groups| groups.len() <= Parts::BITS as usize).unwrap_or_else(|| of_parts(&[origin]));
+        let mut events = BTreeMap::<Vertex, Event>::new();
+        for (bit, effects) in groups.iter().enumerate() {
+            for (vertex, effect) in effects.iter().filter(|(vertex, _)| parts.binary_search(vertex).is_err()) {
+                let event = events.entry(*vertex).or_default();
+                *match effect {
+                    Effect::Copies => &mut event.adds,
+                    Effect::Reverts => &mut event.removes,
+                    Effect::Doubts => &mut event.doubts,
+                } |= 1 << bit;
+            }
+        }
+        let all_parts = Parts::MAX >> (Parts::BITS as usize - groups.len());
+        for whole in [origin].into_iter().chain(head) {
+            events.insert(whole, Event { adds: all_parts, ..Event::default() });
+        }
+        let start = events.first_key_value().map_or(0, |(first, _)| first.index());
+        let mut reach = Self {
+            origin,
+            start,
+            stretch_of: Vec::with_capacity(graph.len() - start),
+            stretches: vec![Stretch { region: 0, first: Vertex(0), before: 0 }],
+            regions: vec![Region { events: vec![0; events.len().div_ceil(64)], ..Region::default() }],
+            all_parts,
+        };
+        reach.sweep(graph, &events);
+        reach
+    }
+
+    pub fn at(&self, vertex: Vertex) -> Finding {
+        self.finding(self.stretches[self.stretch(vertex) as usize].region)
+    }
+
+    /// The commits of a first-parent line at which the change has come or gone, oldest first.
+    pub fn turns(&self, head: Vertex) -> Vec<(Vertex, Finding)> {
+        let (mut turns, mut index) = (Vec::new(), self.stretch(head));
+        while index != 0 {
+            let Stretch { region, first, before } = self.stretches[index as usize];
+            let finding = self.finding(region);
+            let had_it = self.finding(self.stretches[before as usize].region).presence == Presence::Present;
+            if had_it != (finding.presence == Presence::Present) {
+                turns.push((first, finding));
+            }
+            index = before;
+        }
+        turns.reverse();
+        turns
+    }
+
+    fn stretch(&self, vertex: Vertex) -> u32 {
+        vertex.index().checked_sub(self.start).map_or(0, |index| self.stretch_of[index])
+    }
+
+    fn finding(&self, region: usize) -> Finding {
+        let Region { present, reverted, cause, has_original, doubt, .. } = self.regions[region];
+        let (presence, doubt) = match (present, reverted) {
+            (0, 0) => (Presence::Absent, None),
+            (0, _) => (Presence::Reverted, None),
+            _ if present == self.all_parts => (Presence::Present, doubt.map(Doubt::MayBeReverted)),
+            _ if present | reverted == self.all_parts => (Presence::Present, cause.map(Doubt::PartlyReverted)),
+            _ => (Presence::Absent, cause.map(Doubt::PartlyCopied)),
+        };
+        Finding { presence, cause, has_original, doubt }
+    }
+
+    fn sweep(&mut self, graph: &Graph, events: &BTreeMap<Vertex, Event>) {
+        let mut by_events = ByEvents::from([(self.regions[0].events.clone(), vec![0])]);
+        let mut events = events.iter().enumerate().peekable();
+        for vertex in (small(self.start)..small(graph.len())).map(Vertex) {
+            let parents = graph.parents(vertex);
+            let before = parents.first().map_or(0, |first| self.stretch(*first));
+            let event = events.next_if(|(_, (at, _))| **at == vertex);
+            if parents.len() < 2 && event.is_none() {
+                self.stretch_of.push(before);
+                continue;
+            }
+            let inherited = self.stretches[before as usize].region;
+            let mut region = inherited;
+            for parent in parents.iter().skip(1) {
+                let is_shared = |old| graph.is_ancestor(old, parents[0]) && graph.is_ancestor(old, *parent);
+                let other = self.stretches[self.stretch(*parent) as usize].region;
+                region = self.merged(region, other, is_shared, &mut by_events);
+            }
+            if let Some((bit, (_, event))) = event {
+                let mut after = self.regions[region].after(vertex, *event, bit);
+                after.has_original |= vertex == self.origin;
+                region = self.intern(after, &mut by_events);
+            }
+            self.stretch_of.push(if region == inherited { before } else { small(self.stretches.len()) });
+            self.stretches.extend((region != inherited).then_some(Stretch { region, first: vertex, before }));
+        }
+    }
+
+    fn merged(
+        &mut self,
+        first: usize,
+        second: usize,
+        is_shared: impl Fn(Vertex) -> bool,
+        by_events: &mut ByEvents,
+    ) -> usize {
+        let (ours, theirs) = (&self.regions[first], &self.regions[second]);
+        let pairs = || ours.events.iter().zip(&theirs.events);
+        if pairs().all(|(ours, theirs)| theirs & !ours == 0) {
+            return first;
+        }
+        if pairs().all(|(ours, theirs)| ours & !theirs == 0) {
+            return second;
+        }
+        // A criss-cross merge has no single base. Then a part that one side has reverted stays out.
+        let common: Vec<u64> = pairs().map(|(ours, theirs)| ours & theirs).collect();
+        let base = match by_events.get(&common).map(Vec::as_slice) {
+            None => None,
+            Some([only]) => Some(*only),
+            Some(several) => {
+                let is_base = |one: &&Stretch| several.contains(&one.region) && is_shared(one.first);
+                self.stretches.iter().find(is_base).map(|one| one.region)
+            }
+        };
+        let base = base.map_or(ours.reverted | theirs.reverted, |base| self.regions[base].present);
+        let present = (ours.present & theirs.present) | ((ours.present ^ theirs.present) & !base);
+        let winner = if present == ours.present && ours.cause.is_some() { ours } else { theirs };
+        let region = Region {
+            events: pairs().map(|(ours, theirs)| ours | theirs).collect(),
+            present,
+            reverted: (ours.reverted | theirs.reverted) & !present,
+            cause: winner.cause,
+            has_original: ours.has_original || theirs.has_original,
+            doubt: ours.doubt.or(theirs.doubt),
+        };
+        self.intern(region, by_events)
+    }
+
+    fn intern(&mut self, region: Region, by_events: &mut ByEvents) -> usize {
+        let known = by_events.entry(region.events.clone()).or_default();
+        known.iter().copied().find(|one| self.regions[*one].present == region.present).unwrap_or_else(|| {
+            known.push(self.regions.len());
+            self.regions.push(region);
+            self.regions.len() - 1
+        })
+    }
+}
+
+impl Region {
+    fn after(&self, vertex: Vertex, Event { adds, removes, doubts }: Event, bit: usize) -> Self {
+        let present = (self.present | adds) & !removes;
+        let mut after = Self { present, reverted: (self.reverted | self.present) & !present, ..self.clone() };
+        after.events[bit / 64] |= 1 << (bit % 64);
+        if present != self.present {
+            (after.cause, after.doubt) = (Some(vertex), None);
+        } else if doubts & present != 0 {
+            after.doubt = Some(vertex);
+        }
+        after
+    }
+}
+
+/// The commits that bring a part in, take it out, or may do that. The revert of a revert is a copy, and the copy of a revert a revert.
+fn effects(links: &Links, part: Vertex, named: &[(Vertex, Effect)]) -> Effects {
+    let mut pending = VecDeque::from([(part, Effect::Copies)]);
+    pending.extend(named);
+    // A revert that was picked after a backport names the original.
+    pending.extend(links.originals.of(part).flat_map(|one| links.reverts.of(one)).map(|one| (one, Effect::Reverts)));
+    let (mut effects, mut doubts) = (Effects::new(), Vec::new());
+    while let Some((vertex, effect)) = pending.pop_front() {
+        if effect == Effect::Doubts {
+            doubts.push(vertex);
+        } else if let Entry::Vacant(entry) = effects.entry(vertex) {
+            entry.insert(effect);
+            let opposite = if effect == Effect::Copies { Effect::Reverts } else { Effect::Copies };
+            pending.extend(links.reverts.of(vertex).map(|revert| (revert, opposite)));
+            pending.extend(links.copies.of(vertex).map(|copy| (copy, effect)));
+            doubts.extend(links.doubts.of(vertex).filter(|_| effect == Effect::Copies));
+        }
+    }
+    for vertex in doubts {
+        effects.entry(vertex).or_insert(Effect::Doubts);
+    }
+    effects.remove(&part);
+    effects
+}

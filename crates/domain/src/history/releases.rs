@@ -1,0 +1,107 @@
+//! The tags that are releases, and which of them are shown for a change.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::graph::Vertex;
+use super::reach::{Finding, Presence, Reach};
+use super::refs::matches_pattern;
+use super::version::{Version, has_version};
+
+/// The most releases that are shown as having a change.
+const SHOWN_MAX: usize = 5;
+
+/// A tag that has a change, or a later one of its line that reverts it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Release<'a> {
+    pub tag: &'a str,
+    pub commit: Vertex,
+    pub is_pre_release: bool,
+    pub finding: Finding,
+}
+
+#[derive(Default)]
+pub(super) struct Releases {
+    /// Those of each prefix from old to new. Plain versions are first, and then the prefix with the most tags.
+    series: Vec<Vec<Tag>>,
+    /// The best name for a commit, as indexes into `series`.
+    names: BTreeMap<Vertex, (usize, usize)>,
+}
+
+struct Tag {
+    version: Version,
+    name: String,
+    commit: Vertex,
+}
+
+impl Releases {
+    /// Without patterns, the tags with a version are releases.
+    pub(super) fn new<'a>(tags: impl Iterator<Item = (&'a String, Vertex)>, patterns: &[String]) -> Self {
+        let is_release = |name: &str| match patterns {
+            [] => has_version(name),
+            patterns => patterns.iter().any(|pattern| matches_pattern(pattern, name)),
+        };
+        let mut by_prefix = BTreeMap::<String, Vec<Tag>>::new();
+        for (name, commit) in tags.filter(|(name, _)| is_release(name)) {
+            let version = Version::of(name);
+            by_prefix.entry(version.prefix.clone()).or_default().push(Tag { version, name: name.clone(), commit });
+        }
+        let mut series: Vec<_> = by_prefix.into_values().map(without_floating).collect();
+        series.sort_by_key(|tags| Reverse((tags[0].version.prefix.is_empty(), tags.len())));
+        let mut names = BTreeMap::new();
+        for is_final in [true, false] {
+            for (index, tags) in series.iter().enumerate() {
+                for (place, tag) in tags.iter().enumerate().filter(|(_, tag)| tag.version.is_final == is_final) {
+                    names.entry(tag.commit).or_insert((index, place));
+                }
+            }
+        }
+        Self { series, names }
+    }
+
+    pub(super) fn name_of(&self, commit: Vertex) -> Option<&str> {
+        self.names.get(&commit).map(|(index, place)| self.series[*index][*place].name.as_str())
+    }
+
+    /// Of each prefix, the lowest version that has the change itself, and then the first of each line that has a copy.
+    pub(super) fn of(&self, reach: &Reach) -> Vec<Release<'_>> {
+        let has_it = |tag: &&Tag| reach.at(tag.commit).presence == Presence::Present;
+        let is_released = self.series.iter().flatten().filter(has_it).any(|tag| tag.version.is_final);
+        let (mut shown, mut commits) = (Vec::new(), BTreeSet::new());
+        for tags in &self.series {
+            let counted = || tags.iter().filter(|tag| tag.version.is_final == is_released);
+            let (mut own, mut copies): (Vec<_>, Vec<_>) =
+                counted().filter(has_it).partition(|tag| reach.at(tag.commit).has_original);
+            own.dedup_by_key(|tag| tag.version.line());
+            copies.dedup_by_key(|tag| tag.version.line());
+            let reverting = |first: &Tag| {
+                let later =
+                    counted().filter(|tag| tag.version.line() == first.version.line() && tag.version > first.version);
+                later.rev().take_while(|tag| reach.at(tag.commit).presence == Presence::Reverted).last()
+            };
+            // A later line may keep what the first one has reverted.
+            let lasting =
+                own.iter().skip(1).find(|tag| reverting(tag).is_none()).filter(|_| reverting(own[0]).is_some());
+            for first in own.first().into_iter().chain(lasting).chain(copies.iter().rev()).copied() {
+                if commits.len() == SHOWN_MAX || !commits.insert(first.commit) {
+                    continue;
+                }
+                shown.extend([first].into_iter().chain(reverting(first)).map(|tag| Release {
+                    tag: &tag.name,
+                    commit: tag.commit,
+                    is_pre_release: !tag.version.is_final,
+                    finding: reach.at(tag.commit),
+                }));
+            }
+        }
+        shown
+    }
+}
+
+/// Sorts the tags of one prefix. `v1.2` beside `v1.2.3` on one commit moves with each patch, and is no release of its own.
+fn without_floating(mut tags: Vec<Tag>) -> Vec<Tag> {
+    let precise: BTreeSet<Vertex> = tags.iter().filter(|tag| tag.version.precision > 2).map(|tag| tag.commit).collect();
+    tags.retain(|tag| tag.version.precision > 2 || !precise.contains(&tag.commit));
+    tags.sort_by(|one, other| one.version.cmp(&other.version));
+    tags
+}

@@ -1,0 +1,206 @@
+//! The history of a repository at one time, with everything that a question needs.
+
+use std::collections::BTreeMap;
+use std::iter::successors;
+
+use super::commits::Commits;
+use super::graph::{Graph, Vertex};
+use super::links::{Links, in_a_row};
+use super::numbers::Numbers;
+use super::object_id::ObjectId;
+use super::reach::Reach;
+use super::refs::Refs;
+use super::releases::{Release, Releases};
+use super::trace::Number;
+use crate::ledger::validation::CommitId;
+use crate::timestamp::UnixNanos;
+
+/// It never changes. A [`Vertex`] has a meaning only in the history that it came from.
+#[derive(Default)]
+pub struct History {
+    graph: Graph,
+    numbers: Numbers,
+    links: Links,
+    releases: Releases,
+    default_branch: Option<String>,
+    branches: BTreeMap<String, Vertex>,
+    tags: BTreeMap<String, Vertex>,
+    /// By the ids of annotated tags.
+    annotated: BTreeMap<String, Vertex>,
+    /// The heads of queues that no ref leads to.
+    loose_heads: Vec<CommitId>,
+    is_shallow: bool,
+}
+
+impl History {
+    /// Takes the commits that the refs or the heads of queues lead to.
+    pub fn new(commits: Commits, refs: &Refs, queue_heads: &[CommitId], release_patterns: &[String]) -> Self {
+        let mut graph = Graph::new(commits);
+        refs.tips().for_each(|tip| graph.add_tip(tip));
+        let loose_heads: Vec<_> = queue_heads.iter().filter(|head| graph.vertex_of(head).is_none()).cloned().collect();
+        loose_heads.iter().for_each(|head| graph.add_tip(head));
+        let branches = branches(&graph, refs);
+        let heads = branches.values().copied().chain(loose_heads.iter().filter_map(|head| graph.vertex_of(head)));
+        let numbers = Numbers::new(&graph, heads);
+        let tags = || refs.tags.iter().filter_map(|(name, tag)| Some((name, tag, graph.vertex_of(&tag.commit)?)));
+        Self {
+            links: Links::new(&graph, &numbers),
+            releases: Releases::new(tags().map(|(name, _, commit)| (name, commit)), release_patterns),
+            default_branch: refs.default_branch.clone(),
+            tags: tags().map(|(name, _, commit)| (name.clone(), commit)).collect(),
+            annotated: tags().filter_map(|(_, tag, at)| Some((tag.annotation.as_ref()?.to_string(), at))).collect(),
+            is_shallow: !refs.shallow.is_empty(),
+            graph,
+            numbers,
+            branches,
+            loose_heads,
+        }
+    }
+
+    /// Whether it has the same commits as one that is made with these heads.
+    pub fn covers(&self, queue_heads: &[CommitId]) -> bool {
+        queue_heads.iter().all(|head| self.graph.vertex_of(head).is_some())
+            && self.loose_heads.iter().all(|head| queue_heads.contains(head))
+    }
+
+    pub const fn commit_count(&self) -> usize {
+        self.graph.len()
+    }
+
+    pub fn tag_count(&self) -> usize {
+        self.tags.len()
+    }
+
+    pub const fn is_shallow(&self) -> bool {
+        self.is_shallow
+    }
+
+    pub fn default_branch(&self) -> Option<&str> {
+        self.default_branch.as_deref()
+    }
+
+    pub const fn branches(&self) -> &BTreeMap<String, Vertex> {
+        &self.branches
+    }
+
+    pub fn branch_head(&self, name: &str) -> Option<CommitId> {
+        self.branches.get(name).map(|head| self.id(*head))
+    }
+
+    /// The commit of a tag.
+    pub fn tagged(&self, name: &str) -> Option<CommitId> {
+        self.tags.get(name).map(|commit| self.id(*commit))
+    }
+
+    /// The commit of the annotated tag whose id begins with these digits.
+    pub fn annotated(&self, digits: &str) -> Option<CommitId> {
+        let (id, commit) = self.annotated.range(digits.to_owned()..).next()?;
+        (digits.len() >= 7 && id.starts_with(digits)).then(|| self.id(*commit))
+    }
+
+    /// The commit that these digits name: by its id if exactly one begins so, or else by the id or the name of a tag.
+    pub fn find(&self, digits: &str) -> Option<Vertex> {
+        let of_tag = || self.graph.vertex_of(&self.annotated(digits).or_else(|| self.tagged(digits))?);
+        self.graph.find(ObjectId::parse(digits)?).or_else(of_tag)
+    }
+
+    /// All commits whose ids begin with these digits.
+    pub fn starting_with(&self, digits: &str) -> impl Iterator<Item = Vertex> {
+        ObjectId::parse(digits).into_iter().flat_map(|prefix| self.graph.starting_with(prefix))
+    }
+
+    pub fn id(&self, commit: Vertex) -> CommitId {
+        self.graph.record(commit).id.to_commit_id()
+    }
+
+    pub fn title(&self, commit: Vertex) -> &str {
+        self.graph.title(commit)
+    }
+
+    pub fn committed_at(&self, commit: Vertex) -> UnixNanos {
+        self.graph.record(commit).committed_at()
+    }
+
+    /// Whether only the ledger has told of it, without its parents.
+    pub fn is_stub(&self, commit: Vertex) -> bool {
+        self.graph.record(commit).is_stub
+    }
+
+    /// A commit counts as its own ancestor.
+    pub fn is_ancestor(&self, old: Vertex, new: Vertex) -> bool {
+        self.graph.is_ancestor(old, new)
+    }
+
+    pub const fn is_in_default_branch(&self, commit: Vertex) -> bool {
+        self.graph.is_in_default_branch(commit)
+    }
+
+    /// How many first parents lead from `new` to `old`; `None` if they are not on one line.
+    pub fn distance(&self, old: Vertex, new: Vertex) -> Option<u64> {
+        if !self.graph.is_ancestor(old, new) {
+            return None;
+        }
+        let steps = self.graph.line(new).take_while(|vertex| *vertex >= old).position(|vertex| vertex == old)?;
+        Some(steps as u64)
+    }
+
+    /// The commit that has merged a pull request, according to the messages.
+    pub fn merge_of(&self, number: Number) -> Option<Vertex> {
+        self.numbers.merge_of(&self.graph, number)
+    }
+
+    /// The pull request that this very commit has merged.
+    pub fn merged_with(&self, commit: Vertex) -> Option<Number> {
+        let is_its_merge = |number: &Number| {
+            self.merge_of(*number).is_some_and(|merge| in_a_row(&self.graph, &self.numbers, merge).contains(&commit))
+        };
+        self.numbers.claimed_by(&self.graph, commit).find(is_its_merge)
+    }
+
+    /// A commit, the merge that has brought it in, the merge that has brought that in, and so on.
+    pub fn with_merges(&self, commit: Vertex) -> impl Iterator<Item = Vertex> {
+        successors(Some(commit), |commit| self.graph.merged_by(*commit))
+    }
+
+    /// The release that a commit is.
+    pub fn release_name(&self, commit: Vertex) -> Option<&str> {
+        self.releases.name_of(commit)
+    }
+
+    pub fn releases(&self, reach: &Reach) -> Vec<Release<'_>> {
+        self.releases.of(reach)
+    }
+
+    pub fn follow_commit(&self, commit: Vertex) -> Reach {
+        Reach::new(&self.graph, &self.links, commit, None, &self.links.parts(&self.graph, commit), &[])
+    }
+
+    /// `merge` is what a forge has reported, or else [`History::merge_of`].
+    pub fn follow_pull_request(&self, number: Number, merge: Vertex) -> Reach {
+        let Self { graph, numbers, links, .. } = self;
+        let named =
+            if self.merge_of(number) == Some(merge) { Vec::new() } else { links.naming(graph, numbers, number, merge) };
+        let row = in_a_row(graph, numbers, merge);
+        let mut parts: Vec<_> = row.iter().flat_map(|one| links.parts(graph, *one)).collect();
+        parts.sort_unstable();
+        // A hotfix is merged into two branches. The trunk is not the change of a pull request that merges it somewhere.
+        let head = match graph.parents(merge) {
+            [_, head] if row.len() == 1 && !graph.is_on_trunk(*head) => Some(*head),
+            _ => None,
+        };
+        Reach::new(graph, links, merge, head, &parts, &named)
+    }
+}
+
+/// In a clone, the branch of `origin` counts unless the local one is ahead of it.
+fn branches(graph: &Graph, refs: &Refs) -> BTreeMap<String, Vertex> {
+    let mut branches = BTreeMap::new();
+    for (name, head) in refs.origin_branches.iter().chain(&refs.branches) {
+        let Some(head) = graph.vertex_of(head) else { continue };
+        let known = branches.entry(name.clone()).or_insert(head);
+        if graph.is_ancestor(*known, head) {
+            *known = head;
+        }
+    }
+    branches
+}

@@ -1,0 +1,96 @@
+//! What the message of a commit says about other commits and about pull requests, before it is looked up.
+
+use super::object_id::ObjectId;
+
+/// How a number was written. At GitLab, `#7` is an issue and `!7` a merge request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sign {
+    Hash,
+    Bang,
+    /// It means either.
+    Bare,
+}
+
+/// The number of a pull request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Number {
+    pub value: u32,
+    pub sign: Sign,
+}
+
+/// A hash of text. Its bytes keep a [`Trace`] small.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key([u8; 8]);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Trace {
+    pub(super) link: Link,
+    pub(super) target: Target,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Link {
+    /// The commit's own number.
+    Merges,
+    /// A copy of a commit that it names by its id.
+    Copies,
+    /// A copy of a pull request, on a branch that lacks that.
+    Backports,
+    /// The same if it is not older than the pull request: `Title (#7) (#9)`.
+    Follows,
+    /// Commits with this `Change-Id` are copies of each other.
+    SameChange,
+    /// Of a commit's traces that name something, those with the lowest rank count.
+    Reverts { rank: u8 },
+    /// Undoes the revert of its target.
+    Reapplies { rank: u8 },
+    /// The body names it right after a word for a revert. That is a fact if the target is a revert itself, and else a doubt.
+    MayRevert,
+    /// It is named near such a word. That is a doubt if the commit reverts nothing else.
+    Mentions,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Target {
+    /// `project` is 0 unless the text names another repository than the followed one. Then it is a hash of that name.
+    Number { number: Number, project: u32 },
+    /// Up to 16 of the first digits of an id.
+    Commit { bytes: [u8; 8], digits: u8 },
+    /// A title or a `Change-Id`.
+    Text(Key),
+}
+
+impl Key {
+    /// FNV-1a, which ignores the case of ASCII letters.
+    pub(super) fn of<'a>(texts: impl IntoIterator<Item = &'a str>) -> Self {
+        let bytes = texts.into_iter().flat_map(|text| text.bytes().chain([0]));
+        let step = |hash: u64, byte: u8| (hash ^ u64::from(byte.to_ascii_lowercase())).wrapping_mul(0x100_0000_01b3);
+        Self(bytes.fold(0xcbf2_9ce4_8422_2325, step).to_be_bytes())
+    }
+
+    /// A hash for [`Target::Number`], which is never 0.
+    pub(super) const fn project(self) -> u32 {
+        u32::from_be_bytes([self.0[4], self.0[5], self.0[6], self.0[7]]) | 1
+    }
+}
+
+impl Target {
+    /// Reads 7 to 64 hex digits.
+    pub(super) fn commit(digits: &str) -> Option<Self> {
+        let (bytes, digits) = ObjectId::parse(digits)?.shortened();
+        Some(Self::Commit { bytes, digits })
+    }
+}
+
+impl Number {
+    /// Whether this, as somebody wrote it, can mean the number that a merge has.
+    pub(super) fn means(self, own: Self) -> bool {
+        self.value == own.value && (self.sign == own.sign || self.sign == Sign::Bare)
+    }
+}
+
+impl std::fmt::Display for Number {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}{}", if self.sign == Sign::Bang { '!' } else { '#' }, self.value)
+    }
+}
