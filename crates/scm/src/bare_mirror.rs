@@ -94,7 +94,7 @@ impl Git {
             Extent::New => depth(LINE_COMMITS_MAX),
             Extent::Depth(commits) => depth(commits),
         };
-        match self.remote.fetch(mirror, &["--filter=tree:0", &extent], &format!("{branch}:{tracking_ref}")).await {
+        match self.remote.fetch(mirror, &["--filter=tree:0", &extent], &[&format!("{branch}:{tracking_ref}")]).await {
             Err(_) if self.remote.get_ref(branch).await == Ok(None) => Err(ScmError::CommitNotFound(wanted.clone())),
             fetched => fetched,
         }

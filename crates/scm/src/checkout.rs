@@ -187,7 +187,7 @@ impl Checkout {
         commit: &CommitId,
         name: &str,
     ) -> Result<(), ScmError> {
-        let Err(error) = self.remote.fetch(local, &["--depth=1"], &format!("{commit}:refs/{OWN_REFS}/{name}")).await
+        let Err(error) = self.remote.fetch(local, &["--depth=1"], &[&format!("{commit}:refs/{OWN_REFS}/{name}")]).await
         else {
             return Ok(());
         };
@@ -195,7 +195,7 @@ impl Checkout {
         if cause.contains("unadvertised object") {
             // A server without version 2 of the protocol serves only refs.
             if self.remote.get_ref(branch).await?.is_some() {
-                self.remote.fetch(local, &[&format!("--depth={LINE_COMMITS_MAX}")], branch).await?;
+                self.remote.fetch(local, &[&format!("--depth={LINE_COMMITS_MAX}")], &[branch]).await?;
             }
         } else if !cause.contains("not our ref") {
             return Err(error);

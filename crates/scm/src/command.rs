@@ -7,8 +7,9 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use tokio::process::Command;
+use tokio::sync::mpsc;
 
-use crate::process::{self, RUN_TIME_MAX};
+use crate::process::{self, RUN_TIME_MAX, Stdout};
 use crate::repository::ScmError;
 use crate::token::Token;
 
@@ -57,10 +58,12 @@ const SETTINGS: [&str; 6] = [
 ];
 
 /// The beginnings of lines that do not help to explain a failure.
-const NOISE: [&str; 7] = [
+const NOISE: [&str; 9] = [
     "hint:",
     "warning:",
     "From ",
+    "* [new ",
+    "- [deleted]",
     "Total ",
     "remote: Total ",
     "Please make sure you have",
@@ -77,7 +80,7 @@ pub(crate) struct GitCommand {
     arguments: Vec<OsString>,
     input: String,
     silence_max: Duration,
-    field_bytes_max: usize,
+    stdout: Stdout,
     token: Option<Token>,
 }
 
@@ -100,7 +103,7 @@ impl GitCommand {
             arguments: Vec::new(),
             input: String::new(),
             silence_max: RUN_TIME_MAX,
-            field_bytes_max: usize::MAX,
+            stdout: Stdout::Kept { field_bytes_max: usize::MAX },
             token: None,
         }
     }
@@ -127,6 +130,12 @@ impl GitCommand {
         self
     }
 
+    /// Lets git search for the repository from `folder` upwards.
+    pub(crate) fn around(mut self, folder: &Path) -> Self {
+        self.command.env_remove("GIT_DIR").current_dir(folder);
+        self
+    }
+
     pub(crate) fn work_tree(mut self, path: &Path) -> Self {
         self.command.env("GIT_WORK_TREE", path).current_dir(path);
         self
@@ -145,7 +154,14 @@ impl GitCommand {
 
     /// Keeps only the start of each field of the output. NUL bytes separate the fields.
     pub(crate) fn field_bytes_max(self, field_bytes_max: usize) -> Self {
-        Self { field_bytes_max, ..self }
+        Self { stdout: Stdout::Kept { field_bytes_max }, ..self }
+    }
+
+    /// Sends the output to `chunks`, and returns none of it.
+    pub(crate) fn stream(mut self, chunks: mpsc::Sender<Vec<u8>>) -> Self {
+        // Into a pipe, git would write each commit by itself.
+        self.command.env("GIT_FLUSH", "0");
+        Self { stdout: Stdout::Streamed(chunks), ..self }
     }
 
     /// Sends a token to `url` only. Git would send the header to the target of a redirect too, so it follows none.
@@ -187,8 +203,7 @@ impl GitCommand {
     pub(crate) async fn output(mut self) -> Result<GitOutput, ScmError> {
         self.command.arg(self.subcommand).args(&self.arguments);
         let output =
-            Box::pin(process::run(&mut self.command, self.input.as_bytes(), self.silence_max, self.field_bytes_max))
-                .await;
+            Box::pin(process::run(&mut self.command, self.input.as_bytes(), self.silence_max, &self.stdout)).await;
         let output = output.map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => ScmError::failed("git is not installed, or not in the PATH"),
             _ => self.error(&error.to_string()),

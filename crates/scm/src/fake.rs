@@ -5,15 +5,20 @@ use std::iter;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use plimsoll_domain::history::{Commits, NewCommit, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::{Commit, CommitId, Label, MERGED_COMMITS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
 
 use crate::repository::{Repository, ScmError};
+use crate::upstream::Upstream;
 
 /// The date of the first commit. Each further commit is one second younger.
 const FIRST_COMMIT_AT_S: u64 = 1_700_000_000;
 
-/// A repository in memory. The same calls give the same ids, and ids differ in their first seven digits.
+const DEFAULT_BRANCH: &str = "main";
+
+/// A repository in memory. The same calls give the same ids, and ids differ in their first seven digits. Refs under `refs/tags/` are
+/// its tags, and `main` is its default branch.
 #[derive(Debug, Default)]
 pub struct FakeRepository {
     state: Mutex<State>,
@@ -30,20 +35,21 @@ struct State {
 struct StoredCommit {
     commit: Commit,
     parents: Vec<CommitId>,
+    message: String,
 }
 
 impl FakeRepository {
     /// Adds a commit to a ref, and creates the ref if it does not exist.
-    pub fn commit(&self, reference: &str, title: &str) -> CommitId {
-        self.state().add(reference, None, title)
+    pub fn commit(&self, reference: &str, message: &str) -> CommitId {
+        self.state().add(reference, None, message)
     }
 
     /// Adds a commit that merges `other` into a ref.
     ///
     /// # Panics
     /// If `other` is not a commit of this repository.
-    pub fn merge(&self, reference: &str, other: &CommitId, title: &str) -> CommitId {
-        self.state().add(reference, Some(other), title)
+    pub fn merge(&self, reference: &str, other: &CommitId, message: &str) -> CommitId {
+        self.state().add(reference, Some(other), message)
     }
 
     /// Force-pushes a ref, or deletes it.
@@ -69,7 +75,7 @@ impl FakeRepository {
         state.line(state.refs.get(reference)).cloned().collect()
     }
 
-    /// While the repository is unreachable, all calls of [`Repository`] fail. The other methods keep working.
+    /// While the repository is unreachable, all calls of [`Repository`] and [`Upstream`] fail. The other methods keep working.
     pub fn set_reachable(&self, is_reachable: bool) {
         self.state().is_unreachable = !is_reachable;
     }
@@ -118,8 +124,58 @@ impl Repository for FakeRepository {
     }
 }
 
+#[async_trait]
+impl Upstream for FakeRepository {
+    fn location(&self) -> &str {
+        "fake"
+    }
+
+    async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
+        let state = self.connect()?;
+        let refs = state.branches_and_tags();
+        if refs == *known {
+            return Ok(None);
+        }
+        let (mut appender, mut seen, mut pending) = (commits.appender(), BTreeSet::new(), Vec::from_iter(refs.tips()));
+        while let Some(id) = pending.pop() {
+            if commits.contains(id) || !seen.insert(id) {
+                continue;
+            }
+            let StoredCommit { commit, parents, message } = &state.commits[id];
+            let committed_at_s = commit.committed_at.get() / 1_000_000_000;
+            let added = appender.add(&NewCommit {
+                id: id.as_str(),
+                parents: &parents.iter().map(CommitId::as_str).collect::<Vec<_>>().join(" "),
+                committed_at_s,
+                authorship: &format!("developer@example.com {committed_at_s}"),
+                message,
+            });
+            added.map_err(|error| ScmError::failed(error.to_string()))?;
+            pending.extend(parents);
+        }
+        Ok(Some((refs, appender.finish())))
+    }
+
+    async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError> {
+        Ok(self.connect()?.refs.get(&format!("refs/tags/{name}")).cloned())
+    }
+}
+
 impl State {
-    fn add(&mut self, reference: &str, other: Option<&CommitId>, title: &str) -> CommitId {
+    fn branches_and_tags(&self) -> Refs {
+        let under = |prefix: &'static str| {
+            self.refs.iter().filter_map(move |(name, id)| Some((name.strip_prefix(prefix)?.to_owned(), id.clone())))
+        };
+        let branches: BTreeMap<_, _> = under("refs/heads/").collect();
+        Refs {
+            default_branch: branches.contains_key(DEFAULT_BRANCH).then(|| DEFAULT_BRANCH.to_owned()),
+            branches,
+            tags: under("refs/tags/").map(|(name, commit)| (name, TagTarget { commit, annotation: None })).collect(),
+            ..Refs::default()
+        }
+    }
+
+    fn add(&mut self, reference: &str, other: Option<&CommitId>, message: &str) -> CommitId {
         let number = self.commits.len() as u64;
         // An odd factor permutes the numbers of seven hex digits.
         let digits = format!("{:07x}", (number + 1) * 0x9e3_779b % (1 << 28)).repeat(6);
@@ -127,12 +183,12 @@ impl State {
         let parents: Vec<CommitId> = self.refs.get(reference).into_iter().chain(other).cloned().collect();
         let commit = Commit {
             id: id.clone(),
-            title: Label::new(title.lines().next().unwrap_or_default()),
+            title: Label::new(message.lines().next().unwrap_or_default()),
             author: Label::new("Developer"),
             committed_at: UnixNanos::new((FIRST_COMMIT_AT_S + number) * 1_000_000_000),
             merged: self.merged(&parents),
         };
-        self.commits.insert(id.clone(), StoredCommit { commit, parents });
+        self.commits.insert(id.clone(), StoredCommit { commit, parents, message: message.to_owned() });
         self.refs.insert(reference.to_owned(), id.clone());
         id
     }

@@ -1,23 +1,33 @@
-//! Internal crate, without a stable API: source control, as validation needs it.
+//! Internal crate, without a stable API: source control, as validation and `where` need it.
 //!
-//! Nodes read history and move refs through [`Repository`], which [`Git`] and [`FakeRepository`] implement. Workers build in a
-//! [`Checkout`]. Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
+//! Nodes read history and move refs through [`Repository`], which [`Git`] and [`FakeRepository`] implement. They follow a whole
+//! repository through [`Upstream`], which [`GitUpstream`] and the same fake implement. Workers build in a [`Checkout`].
+//!
+//! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
 
 mod bare_mirror;
 mod checkout;
 mod command;
+mod commit_stream;
 mod fake;
 mod files;
+mod full_mirror;
 mod history;
+mod listing;
 mod local;
+mod local_clone;
 mod location;
 mod process;
 mod remote;
 mod repository;
 mod token;
+mod upstream;
 
 pub use bare_mirror::Git;
 pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
+pub use full_mirror::GitUpstream;
+pub use local_clone::{LocalClone, clone_at};
 pub use repository::{Repository, ScmError};
+pub use upstream::Upstream;

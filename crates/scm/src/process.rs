@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 
 /// Each process needs four file descriptors, and a usual limit is 1,024.
@@ -31,13 +31,20 @@ const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 static PROCESSES: Semaphore = Semaphore::const_new(PROCESSES_MAX);
 
-/// Runs a command to its end. It times out if it writes nothing to stderr for `silence_max`. Of its output, at most `field_bytes_max` are
-/// kept between two NUL bytes.
+/// What becomes of the standard output.
+pub(crate) enum Stdout {
+    /// It is returned, with at most `field_bytes_max` between two NUL bytes.
+    Kept { field_bytes_max: usize },
+    /// It is passed on in chunks, however long it is. The process is ended if the receiver is dropped.
+    Streamed(mpsc::Sender<Vec<u8>>),
+}
+
+/// Runs a command to its end. It times out if it writes nothing to stderr for `silence_max`.
 pub(crate) async fn run(
     command: &mut Command,
     input: &[u8],
     silence_max: Duration,
-    field_bytes_max: usize,
+    destination: &Stdout,
 ) -> io::Result<Output> {
     let _permit = PROCESSES.acquire().await;
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
@@ -50,9 +57,14 @@ pub(crate) async fn run(
         let _ = stdin.write_all(input).await;
         Ok(())
     };
+    let reading = async {
+        match destination {
+            Stdout::Kept { field_bytes_max } => read_fields(stdout, *field_bytes_max).await,
+            Stdout::Streamed(chunks) => pass_on(stdout, chunks).await.map(|()| Vec::new()),
+        }
+    };
     let running = async {
-        let ((), stdout, stderr) =
-            tokio::try_join!(writing, read_fields(stdout, field_bytes_max), read_tail(stderr, silence_max))?;
+        let ((), stdout, stderr) = tokio::try_join!(writing, reading, read_tail(stderr, silence_max))?;
         Ok(Output { status: child.wait().await?, stdout, stderr })
     };
     timeout(RUN_TIME_MAX, running).await.map_err(|_| timed_out(RUN_TIME_MAX))?
@@ -76,6 +88,16 @@ async fn read_fields(mut stdout: ChildStdout, field_bytes_max: usize) -> io::Res
         }
     }
     Ok(kept)
+}
+
+async fn pass_on(mut stdout: ChildStdout, chunks: &mpsc::Sender<Vec<u8>>) -> io::Result<()> {
+    loop {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        if stdout.read_buf(&mut chunk).await? == 0 {
+            return Ok(());
+        }
+        chunks.send(chunk).await.map_err(|_| io::Error::other("its output is no longer read"))?;
+    }
 }
 
 async fn read_tail(mut stderr: ChildStderr, silence_max: Duration) -> io::Result<Vec<u8>> {

@@ -72,11 +72,16 @@ impl Remote {
             _ => None,
         };
         let options: Option<BTreeSet<&str>> = names.iter().map(option).collect();
-        let list = GitCommand::new("ls-remote").args(options.unwrap_or_default()).args(["--refs", NAME]);
-        let listed = self.run(list.silence_max(LIST_TIME_MAX)).await?;
+        let listed = self.list(options.into_iter().flatten().chain(["--refs"]).collect(), None).await?;
         let names: BTreeSet<&str> = names.iter().copied().collect();
         let refs = listed.lines().filter_map(|line| line.split_once('\t')).filter(|(_, name)| names.contains(name));
         Ok(refs.filter_map(|(id, name)| Some((name.to_owned(), CommitId::parse(id).ok()?))).collect())
+    }
+
+    /// The output of `git ls-remote`.
+    pub(crate) async fn list(&self, options: Vec<&str>, pattern: Option<&'static str>) -> Result<String, ScmError> {
+        let list = GitCommand::new("ls-remote").args(options).args([NAME]).args(pattern);
+        self.run(list.silence_max(LIST_TIME_MAX)).await
     }
 
     pub(crate) async fn get_ref(&self, name: &str) -> Result<Option<CommitId>, ScmError> {
@@ -84,13 +89,18 @@ impl Remote {
     }
 
     /// Fetches into one new pack.
-    pub(crate) async fn fetch(&self, into: &LocalRepository, options: &[&str], refspec: &str) -> Result<(), ScmError> {
+    pub(crate) async fn fetch(
+        &self,
+        into: &LocalRepository,
+        options: &[&str],
+        refspecs: &[&str],
+    ) -> Result<(), ScmError> {
         // A malformed commit that the server has accepted must not stop validation.
         let fetch = into.git("fetch").setting("fetch.fsckObjects=false").setting("fetch.unpackLimit=1");
         // The directory is a cache, which is rebuilt if a power cut has damaged it.
         let fetch = fetch.setting("core.fsync=none");
         let fetch = fetch.args(["--progress", "--force", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
-        self.run(fetch.args(options).args([NAME, refspec]).silence_max(TRANSFER_SILENCE_MAX)).await.map(drop)
+        self.run(fetch.args(options).args([NAME]).args(refspecs).silence_max(TRANSFER_SILENCE_MAX)).await.map(drop)
     }
 
     /// Compare-and-swap of a ref to a commit that the server has already.

@@ -9,3 +9,4 @@ mod https;
 mod mirror;
 mod source;
 mod ssh;
+mod upstream;

@@ -1,0 +1,181 @@
+//! A real repository, followed through a bare mirror that has the commits of all branches and tags, but neither trees nor files.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_domain::ledger::validation::CommitId;
+
+use crate::commit_stream;
+use crate::listing::{Heads, Listing, has_branch};
+use crate::local::{GitDir, LocalRepository};
+use crate::location::Transport;
+use crate::remote::Remote;
+use crate::repository::ScmError;
+use crate::upstream::Upstream;
+
+/// The last one is only for a path, which may be an ordinary clone.
+const REFSPECS: [&str; 3] =
+    ["refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*", "refs/remotes/origin/*:refs/remotes/origin/*"];
+
+const FILTER: &str = "--filter=tree:0";
+
+/// All branches and tags of a git repository at a path, or at an ssh or https URL.
+#[derive(Debug)]
+pub struct GitUpstream {
+    remote: Remote,
+    mirror: GitDir,
+    last: Mutex<Option<Mirrored>>,
+}
+
+/// The refs of the mirror after a fetch. Unlike `refs`, `listing` has the tags of blobs and trees, as the remote's listing has.
+#[derive(Debug)]
+struct Mirrored {
+    listing: Listing,
+    refs: Refs,
+}
+
+impl GitUpstream {
+    /// Touches neither the network nor the disk. The folder `mirror` belongs to this value alone, which may empty it at any time.
+    /// `token_file` contains `token` or `user:token` for an https URL, and is read at each call.
+    pub fn new(location: &str, mirror: PathBuf, token_file: Option<PathBuf>) -> Self {
+        Self { remote: Remote::new(location, token_file), mirror: GitDir::new(mirror), last: Mutex::default() }
+    }
+
+    fn last(&self) -> MutexGuard<'_, Option<Mirrored>> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_path(&self) -> bool {
+        self.remote.check_location() == Ok(Transport::Path)
+    }
+
+    /// A server is not asked for its heads: it would list all of its refs, also those of each pull request.
+    async fn list(&self) -> Result<(Listing, Option<Heads>), ScmError> {
+        if !self.is_path() {
+            return Ok((Listing::parse(&self.remote.list(vec!["--heads", "--tags"], None).await?), None));
+        }
+        let listed = self.remote.list(vec!["--symref"], None).await?;
+        let path = Path::new(self.remote.location());
+        let has_work_tree = path.ends_with(".git") || tokio::fs::metadata(path.join(".git")).await.is_ok();
+        Ok((Listing::parse(&listed), Some(Heads::parse(&listed, has_work_tree))))
+    }
+
+    async fn default_branch(
+        &self,
+        refs: &Refs,
+        known: &Refs,
+        heads: Option<Heads>,
+    ) -> Result<Option<String>, ScmError> {
+        match (heads, &known.default_branch) {
+            (Some(heads), _) => Ok(heads.default_branch(refs)),
+            (None, Some(name)) if has_branch(refs, name) => Ok(Some(name.clone())),
+            (None, _) => {
+                let listed = self.remote.list(vec!["--symref"], Some("HEAD")).await?;
+                Ok(Heads::parse(&listed, false).default_branch(refs))
+            }
+        }
+    }
+
+    fn is_as_known(&self, listing: &Listing, heads: Option<&Heads>, known: &Refs) -> bool {
+        // No ref moves when a shallow source is deepened, so only a fetch can tell.
+        known.shallow.is_empty()
+            && heads.is_none_or(|heads| heads.default_branch(known) == known.default_branch)
+            && self.last().as_ref().is_some_and(|last| last.listing == *listing && last.refs == *known)
+    }
+
+    async fn fill(&self, mirror: &LocalRepository, listing: &Listing) -> Result<(), ScmError> {
+        if let Some(id) = listing.ids().next() {
+            mirror.prepare(mirror.git("init").args(["--bare"]), self.remote.location(), id).await?;
+        }
+        let mut options = vec![FILTER, "--prune", "--update-shallow", "--no-write-fetch-head"];
+        if !mirror.shallow_commits().await.is_empty() {
+            // From a source that is still shallow, it takes all that there is.
+            options.push("--unshallow");
+        }
+        let refspecs = if self.is_path() { &REFSPECS } else { &REFSPECS[..2] };
+        let Err(error) = self.remote.fetch(mirror, &options, refspecs).await else { return Ok(()) };
+        if !error.to_string().contains("did not send all necessary objects") {
+            return Err(error);
+        }
+        // Git filters out a tagged tree if it sends a commit with that tree too. By itself, it is sent.
+        let types = object_types(mirror, listing.unpeeled_ids()).await?;
+        let missing: Vec<&str> = of_type(&types, "missing").collect();
+        if missing.is_empty() {
+            return Err(error);
+        }
+        self.remote.fetch(mirror, &[FILTER], &missing).await?;
+        self.remote.fetch(mirror, &options, refspecs).await
+    }
+
+    /// Fetches, and reads what is new.
+    async fn update(
+        &self,
+        mirror: &LocalRepository,
+        listing: &Listing,
+        known: &Refs,
+        commits: &Commits,
+    ) -> Result<(Mirrored, Commits), ScmError> {
+        self.fill(mirror, listing).await?;
+        let mirrored = read_refs(mirror).await?;
+        // Commits that had no parents may have some now.
+        let commits = if mirrored.refs.shallow == known.shallow { commits.clone() } else { commits.emptied() };
+        let commits = commit_stream::read_new(mirror, &mirrored.refs, known, commits).await?;
+        Ok((mirrored, commits))
+    }
+}
+
+#[async_trait]
+impl Upstream for GitUpstream {
+    fn location(&self) -> &str {
+        self.remote.location()
+    }
+
+    async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
+        let (listing, heads) = self.list().await?;
+        if self.is_as_known(&listing, heads.as_ref(), known) {
+            return Ok(None);
+        }
+        if listing.ids().next().is_none() {
+            return Ok((*known != Refs::default()).then(|| (Refs::default(), commits.emptied())));
+        }
+        let mirror = self.mirror.lock().await;
+        let (mut mirrored, commits) = match self.update(&mirror, &listing, known, commits).await {
+            Err(_) if mirror.discard_if_damaged().await? => self.update(&mirror, &listing, known, commits).await?,
+            updated => updated?,
+        };
+        mirrored.refs.default_branch = self.default_branch(&mirrored.refs, known, heads).await?;
+        let changed = (mirrored.refs != *known).then(|| (mirrored.refs.clone(), commits));
+        *self.last() = Some(mirrored);
+        Ok(changed)
+    }
+
+    async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError> {
+        let listing = Listing::parse(&self.remote.list(vec!["--tags"], None).await?);
+        let target = listing.tagged(name);
+        // The remote does not tell that a tag is of a blob or a tree, but a fetch has.
+        let is_no_commit = |last: &Mirrored| last.listing.tagged(name) == target && !last.refs.tags.contains_key(name);
+        Ok(target.filter(|_| !self.last().as_ref().is_some_and(is_no_commit)).cloned())
+    }
+}
+
+/// The remote may have changed since it was listed, so the mirror is asked.
+async fn read_refs(mirror: &LocalRepository) -> Result<Mirrored, ScmError> {
+    // This fails if a ref's own object is missing. The tree behind an annotated tag may be filtered out.
+    let listing = Listing::parse(&mirror.git("show-ref").args(["--dereference"]).run().await?);
+    let types = object_types(mirror, listing.ids()).await?;
+    let refs = listing.to_refs(&of_type(&types, "commit").collect());
+    Ok(Mirrored { listing, refs: Refs { shallow: mirror.shallow_commits().await, ..refs } })
+}
+
+/// A line for each object, with its id and its type or `missing`.
+async fn object_types(mirror: &LocalRepository, ids: impl Iterator<Item = &CommitId>) -> Result<String, ScmError> {
+    let check = mirror.git("cat-file").args(["--batch-check=%(objectname) %(objecttype)", "--buffer"]);
+    check.input(ids.collect::<BTreeSet<_>>()).run().await
+}
+
+fn of_type<'a>(types: &'a str, wanted: &'a str) -> impl Iterator<Item = &'a str> {
+    types.lines().filter_map(move |line| line.strip_suffix(wanted)?.strip_suffix(' '))
+}

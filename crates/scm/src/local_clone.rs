@@ -1,0 +1,35 @@
+//! Finds the repository that a folder belongs to.
+
+use std::path::{Path, PathBuf};
+
+use crate::command::GitCommand;
+use crate::location::{Transport, without_credentials};
+
+/// A repository on this machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalClone {
+    /// The top of the work tree, or the bare directory. It is absolute.
+    pub root: PathBuf,
+    /// The location of the remote `origin`, without credentials.
+    pub origin: Option<String>,
+}
+
+/// The repository at or above `path`. `None` for a URL, and for what is in no repository.
+pub async fn clone_at(path: &str) -> Option<LocalClone> {
+    if Transport::of(path) != Ok(Transport::Path) {
+        return None;
+    }
+    let root = match ask(path, "rev-parse", &["--show-toplevel"]).await {
+        Some(top) => top,
+        None => ask(path, "rev-parse", &["--absolute-git-dir"]).await?,
+    };
+    let origin = ask(path, "config", &["--local", "--get", "remote.origin.url"]).await;
+    Some(LocalClone { root: root.into(), origin: origin.as_deref().map(without_credentials) })
+}
+
+async fn ask(folder: &str, subcommand: &'static str, arguments: &[&str]) -> Option<String> {
+    // These calls run nothing that the repository names, so it may belong to another user.
+    let command = GitCommand::new(subcommand).setting("safe.directory=*").around(Path::new(folder));
+    let answer = command.args(arguments).run().await.ok()?;
+    answer.lines().next().filter(|line| !line.is_empty()).map(str::to_owned)
+}

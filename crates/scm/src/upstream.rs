@@ -1,0 +1,25 @@
+//! The interface to the whole history of a repository.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use plimsoll_domain::history::{Commits, Refs};
+use plimsoll_domain::ledger::validation::CommitId;
+
+use crate::repository::ScmError;
+
+/// A repository whose branches and tags are followed. It is only read.
+///
+/// All calls may run concurrently, end by themselves if the server hangs, and may be cancelled by dropping them.
+#[async_trait]
+pub trait Upstream: fmt::Debug + Send + Sync {
+    /// Its URL or path, without credentials.
+    fn location(&self) -> &str;
+
+    /// `None` if the refs are as known. Otherwise the new refs, and `commits` with all that they lead to. Both arguments are what the
+    /// last call has returned, or empty.
+    async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError>;
+
+    /// The commit of a tag such as `v1.2.0`. Tags move, so the remote itself is asked.
+    async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError>;
+}

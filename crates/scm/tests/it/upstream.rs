@@ -1,0 +1,241 @@
+//! Following all branches and tags, of histories as they really are.
+
+use std::fs;
+
+use plimsoll_domain::history::{Commits, History, Refs, TagTarget};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_scm::{FakeRepository, GitUpstream, LocalClone, Upstream, clone_at};
+
+use crate::source::{MAIN, Source, assert_fails};
+
+/// Keeps what an upstream has returned, as a node does.
+struct Follower<Of> {
+    upstream: Of,
+    refs: Refs,
+    commits: Commits,
+}
+
+impl<Of: Upstream> Follower<Of> {
+    fn new(upstream: Of) -> Self {
+        Self { upstream, refs: Refs::default(), commits: Commits::new(None) }
+    }
+
+    /// Returns whether anything has changed.
+    async fn fetch(&mut self) -> bool {
+        let Some(fetched) = self.upstream.fetch(&self.refs, &self.commits).await.unwrap() else { return false };
+        (self.refs, self.commits) = fetched;
+        true
+    }
+
+    fn title(&self, commit: &CommitId) -> String {
+        let history = History::new(self.commits.clone(), &self.refs, &[], &[]);
+        history.title(history.find(commit.as_str()).unwrap()).to_owned()
+    }
+}
+
+fn follow(source: &Source, location: &str) -> Follower<GitUpstream> {
+    Follower::new(GitUpstream::new(location, source.path("mirror"), None))
+}
+
+/// The same repository twice, one after the other: at its path, and at a URL.
+fn by_path_and_url(format: &str) -> impl Iterator<Item = (Source, Follower<GitUpstream>)> {
+    ["", "file://"].into_iter().map(move |scheme| {
+        let source = Source::with_format(format);
+        let follower = follow(&source, &format!("{scheme}{}", source.location()));
+        (source, follower)
+    })
+}
+
+/// Makes a commit the head of `main`, with bytes that `git commit` would correct.
+fn raw_commit(source: &Source, header: &str, message: &[u8]) -> CommitId {
+    let (tree, person) = (source.sh("git mktree < /dev/null"), "Developer <developer@example.com> 1 +0000");
+    let start = format!("tree {tree}\nparent {}\nauthor {person}\ncommitter {person}\n{header}\n", source.id(MAIN));
+    fs::write(source.path("commit"), [start.as_bytes(), message].concat()).unwrap();
+    source.sh(&format!("git update-ref {MAIN} $(git hash-object -t commit -w ../commit)"));
+    source.id(MAIN)
+}
+
+#[tokio::test]
+async fn a_repository_is_followed_from_empty_to_empty_in_both_formats() {
+    for (source, mut follower) in by_path_and_url("sha1").chain(by_path_and_url("sha256")) {
+        assert!(!follower.fetch().await);
+        let first = source.commit("First");
+        assert!(follower.fetch().await);
+        assert_eq!((follower.refs.default_branch.as_deref(), &follower.refs.branches["main"]), (Some("main"), &first));
+        let second = source.commit("Second");
+        assert!(follower.fetch().await);
+        assert_eq!((follower.commits.len(), follower.title(&second).as_str()), (2, "Second"));
+        fs::remove_dir_all(source.path("mirror")).unwrap();
+        assert!(!follower.fetch().await);
+        assert!(!source.path("mirror").exists(), "an equal listing needs no fetch");
+        source.sh("git update-ref -d refs/heads/main");
+        assert!(follower.fetch().await);
+        assert_eq!(follower.refs, Refs::default());
+    }
+}
+
+#[tokio::test]
+async fn branches_are_overwritten_and_replaced() {
+    for (source, mut follower) in by_path_and_url("sha1") {
+        let [first, _] = ["First", "Dropped"].map(|title| source.commit(title));
+        source.sh("git branch a/b");
+        follower.fetch().await;
+        source.sh(&format!("git update-ref {MAIN} {first}; git branch -D a/b; git branch a"));
+        let pushed = source.commit("Forced");
+        assert!(follower.fetch().await);
+        assert_eq!(follower.refs.branches, [("a".to_owned(), first), ("main".to_owned(), pushed.clone())].into());
+        assert_eq!(follower.title(&pushed), "Forced");
+        source.sh("git branch -m a a/c; git branch -m main trunk");
+        assert!(follower.fetch().await);
+        assert_eq!(Vec::from_iter(follower.refs.branches.keys()), ["a/c", "trunk"]);
+        assert_eq!(follower.refs.default_branch.as_deref(), Some("trunk"));
+    }
+}
+
+#[tokio::test]
+async fn tags_move_go_and_lead_to_anything() {
+    for (source, mut follower) in by_path_and_url("sha1") {
+        let first = source.commit("First");
+        let aside = source.merge("refs/tags/aside", &[], "On no branch");
+        source.sh("git tag light; git tag -m a v1; git tag -m a nested v1; git tag blob main:file
+            git tag tree main^{tree}; git tag -m a of-blob aside:file; git tag -m a of-tree aside^{tree}");
+        assert!(follower.fetch().await);
+        assert_eq!(Vec::from_iter(follower.refs.tags.keys()), ["aside", "light", "nested", "v1"]);
+        assert_eq!(follower.refs.tags["light"], TagTarget { commit: first.clone(), annotation: None });
+        let nested = TagTarget { commit: first.clone(), annotation: Some(source.id("nested")) };
+        assert_eq!(follower.refs.tags["nested"], nested);
+        assert!(follower.commits.contains(&aside) && !follower.fetch().await);
+        for name in ["blob", "of-tree", "v*", "v1^{}", "--heads", "main", ""] {
+            assert_eq!(follower.upstream.tag(name).await, Ok(None), "{name}");
+        }
+        let second = source.commit("Second");
+        source.sh("git tag -f -m a v1; git tag -d light");
+        assert_eq!(follower.upstream.tag("v1").await, Ok(Some(second.clone())));
+        assert_eq!(follower.upstream.tag("nested").await, Ok(Some(first)));
+        assert!(follower.fetch().await);
+        assert_eq!((&follower.refs.tags["v1"].commit, follower.refs.tags.get("light")), (&second, None));
+    }
+}
+
+#[tokio::test]
+async fn a_shallow_clone_is_read_again_when_it_is_deepened() {
+    let source = Source::new();
+    let commits = ["1", "2", "3", "4", "5"].map(|title| source.commit(title));
+    source.sh("git clone --depth=1 file://$PWD ../clone");
+    let mut follower = follow(&source, source.path("clone").to_str().unwrap());
+    assert!(follower.fetch().await);
+    assert_eq!((follower.commits.len(), &follower.refs.shallow[..]), (1, &commits[4..]));
+    let packs = || fs::read_dir(source.path("mirror/objects/pack")).unwrap().count();
+    assert!(!follower.fetch().await);
+    let before = packs();
+    assert!(!follower.fetch().await);
+    assert_eq!(packs(), before);
+    source.sh("git -C ../clone fetch --deepen=2");
+    assert!(follower.fetch().await);
+    assert_eq!((follower.commits.len(), &follower.refs.shallow[..]), (3, &commits[2..3]));
+    source.sh("git -C ../clone fetch --unshallow");
+    assert!(follower.fetch().await);
+    assert_eq!((follower.commits.len(), follower.refs.shallow.len()), (5, 0));
+}
+
+#[tokio::test]
+async fn messages_are_read_in_any_encoding_and_of_any_length() {
+    let source = Source::new();
+    source.commit("First");
+    let long = |megabytes: usize| format!("Größe\n\n{}", "a line.\n".repeat(megabytes << 17)).into_bytes();
+    let commits = [
+        raw_commit(&source, "", b"Gr\xf6\xdfe\n"),
+        raw_commit(&source, "encoding ISO-8859-1\n", b"Gr\xf6\xdfe\n"),
+        raw_commit(&source, "encoding unheard-of\n", b"Gr\xf6\xdfe\n"),
+        raw_commit(&source, "", &long(1)),
+        raw_commit(&source, "", &long(9)),
+    ];
+    let empty = raw_commit(&source, "", b"");
+    let mut follower = follow(&source, &source.location());
+    follower.fetch().await;
+    assert_eq!(commits.map(|commit| follower.title(&commit)), ["Größe"; 5]);
+    assert_eq!((follower.commits.len(), follower.title(&empty).as_str()), (7, ""));
+}
+
+#[tokio::test]
+async fn an_ordinary_clone_has_the_branches_and_the_default_of_its_origin() {
+    let source = Source::new();
+    let first = source.commit("First");
+    source.sh("git branch trunk; git symbolic-ref HEAD refs/heads/trunk; git clone . ../clone; cd ../clone
+        git checkout -b topic; git commit --allow-empty -m Mine; git branch -D trunk");
+    let mut follower = follow(&source, source.path("clone").to_str().unwrap());
+    follower.fetch().await;
+    assert_eq!(Vec::from_iter(follower.refs.branches.keys()), ["topic"]);
+    assert_eq!(follower.refs.origin_branches, ["main", "trunk"].map(|name| (name.to_owned(), first.clone())).into());
+    assert_eq!((follower.refs.default_branch.as_deref(), follower.commits.len()), (Some("trunk"), 2));
+    assert!(!follower.fetch().await);
+    for (change, default) in [("remote set-head origin -d", "main"), ("remote remove origin", "topic")] {
+        source.sh(&format!("git -C ../clone {change}"));
+        assert!(follower.fetch().await);
+        assert_eq!(follower.refs.default_branch.as_deref(), Some(default));
+    }
+}
+
+#[tokio::test]
+async fn a_clone_is_found_from_its_folders() {
+    let source = Source::new();
+    source.sh("git init ../clone; cd ../clone; mkdir docs; git remote add origin https://secret@example.com/acme/web");
+    let at = async |name| clone_at(source.path(name).to_str().unwrap()).await;
+    let root = |name| source.path(name).canonicalize().unwrap();
+    let origin = Some("https://example.com/acme/web".to_owned());
+    assert_eq!(at("clone/docs").await, Some(LocalClone { root: root("clone"), origin }));
+    assert_eq!(at("source.git").await, Some(LocalClone { root: root("source.git"), origin: None }));
+    assert_eq!(at("missing").await, None);
+    assert_eq!(clone_at(&format!("file://{}", source.location())).await, None);
+}
+
+#[tokio::test]
+async fn a_damaged_mirror_is_fetched_again() {
+    let source = Source::new();
+    source.commit("First");
+    let mut follower = follow(&source, &source.location());
+    follower.fetch().await;
+    for damage in [
+        "rm objects/pack/*",
+        "for pack in objects/pack/*.pack; do chmod u+w $pack; echo damage > $pack; done",
+        "echo damage > refs/heads/main",
+        "echo '[' > config",
+        "rm HEAD",
+        "touch refs/heads/main.lock",
+    ] {
+        source.sh(&format!("cd ../mirror; {damage}"));
+        let head = source.commit("Next");
+        assert!(follower.fetch().await, "{damage}");
+        assert_eq!(follower.refs.branches["main"], head, "{damage}");
+        // After a restart, all is read from the mirror.
+        let mut restarted = follow(&source, &source.location());
+        restarted.fetch().await;
+        assert_eq!(restarted.commits.len(), follower.commits.len(), "{damage}");
+    }
+    assert_eq!(follower.commits.len(), 7);
+}
+
+#[tokio::test]
+async fn the_mirror_stays_while_the_source_is_away() {
+    let source = Source::new();
+    source.commit("First");
+    let mut follower = follow(&source, &source.location());
+    follower.fetch().await;
+    fs::rename(source.location(), source.path("away")).unwrap();
+    assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "git ls-remote");
+    assert_fails(follower.upstream.tag("v1").await, "git ls-remote");
+    assert!(source.path("mirror/refs/heads/main").exists());
+}
+
+#[tokio::test]
+async fn the_fake_is_followed_likewise() {
+    let mut follower = Follower::new(FakeRepository::default());
+    assert!(!follower.fetch().await);
+    let first = follower.upstream.commit(MAIN, "First\n\nA body.");
+    follower.upstream.set_ref("refs/tags/v1", Some(&first));
+    assert!(follower.fetch().await && !follower.fetch().await);
+    assert_eq!((follower.refs.default_branch.as_deref(), &follower.refs.tags["v1"].commit), (Some("main"), &first));
+    assert_eq!((follower.title(&first).as_str(), follower.upstream.tag("v1").await), ("First", Ok(Some(first))));
+    follower.upstream.set_reachable(false);
+    assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "unreachable");
+}
