@@ -12,6 +12,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
 use plimsoll_node::platform::{DateHeader, LedgerStorage, Network, Platform, Security, Writing};
+use plimsoll_node::repositories::RepositorySetup;
 use plimsoll_node::validation::{QueueSetup, ValidationSetup};
 use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 use tokio::sync::watch;
@@ -53,6 +54,7 @@ pub struct Host {
     /// What its node is told.
     options: Arc<NodeOptions>,
     queues: Vec<QueueSetup>,
+    repository: Option<RepositorySetup>,
     weather: Weather,
     state: Arc<State>,
 }
@@ -110,6 +112,7 @@ impl Host {
             scenario: Arc::clone(scenario),
             options: Arc::new(options(number, region, scenario)?),
             queues: Vec::new(),
+            repository: None,
             weather: weather.clone(),
             state: Arc::new(State {
                 disk: Mutex::new(Disk::new(scenario.settings.disk)),
@@ -132,9 +135,9 @@ impl Host {
         })
     }
 
-    /// The same host, with a node that serves these validation queues.
-    pub(crate) fn with_queues(self, queues: &[QueueSetup]) -> Self {
-        Self { queues: queues.to_vec(), ..self }
+    /// The same host, with a node that serves these validation queues, and follows this repository.
+    pub(crate) fn with_queues(self, queues: &[QueueSetup], repository: Option<RepositorySetup>) -> Self {
+        Self { queues: queues.to_vec(), repository, ..self }
     }
 
     /// Its clock.
@@ -325,6 +328,7 @@ impl Host {
         }
         let mut validation = ValidationSetup::default();
         validation.queues.clone_from(&self.queues);
+        validation.repositories.extend(self.repository.clone());
         let node = Node::start_with(options, self.platform().await?, validation).await?;
         *lock(&self.state.node) = node.node_id().to_string();
         Ok(node)

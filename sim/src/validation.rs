@@ -5,28 +5,41 @@
 
 mod ci_system;
 mod developer;
+mod git_link;
 mod git_server;
 mod queue;
 mod releaser;
 mod worker;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use plimsoll_node::repositories::{RepositorySettings, RepositorySetup};
 use plimsoll_node::validation::QueueSetup;
 
 use self::ci_system::CiSystem;
+pub(crate) use self::git_link::GitLink;
 use self::git_server::GitServer;
 pub(crate) use self::queue::SimulatedQueue;
 pub(crate) use self::releaser::PULL_REQUESTS;
 use crate::net::Weather;
 use crate::plan::Plan;
 
+/// The repository whose pull requests are released.
+const RELEASED_REPOSITORY: &str = "acme/web";
+
+/// How often each node fetches it.
+const FETCH_EVERY: Duration = Duration::from_secs(2);
+
 /// The queues of a run. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Queues {
     with_ci: Arc<SimulatedQueue>,
     with_workers: Arc<SimulatedQueue>,
+    /// By node. There are none in a scenario without releases.
+    git_links: BTreeMap<u8, Arc<GitLink>>,
 }
 
 impl Queues {
@@ -34,7 +47,10 @@ impl Queues {
     pub(crate) fn of(plan: &Arc<Plan>, weather: &Weather) -> Option<Self> {
         let limits = plan.scenario.queue_limits()?;
         let queue = |name, repository| Arc::new(SimulatedQueue::new(name, repository, limits, plan, weather));
-        Some(Self { with_ci: queue("ci/main", "acme/web"), with_workers: queue("workers/main", "acme/api") })
+        let (with_ci, with_workers) = (queue("ci/main", RELEASED_REPOSITORY), queue("workers/main", "acme/api"));
+        let following = (1..=plan.scenario.nodes()).filter(|_| plan.scenario.has_releases());
+        let git_links = following.map(|node| (node, Arc::new(GitLink::new(&with_ci)))).collect();
+        Some(Self { with_ci, with_workers, git_links })
     }
 
     pub(crate) fn all(&self) -> [&SimulatedQueue; 2] {
@@ -43,12 +59,25 @@ impl Queues {
 
     /// Makes the git servers and the CI system. All nodes have to share the result of one call.
     pub(crate) fn setups(&self) -> Vec<QueueSetup> {
-        let Self { with_ci, with_workers } = self;
+        let Self { with_ci, with_workers, .. } = self;
         let server = |queue| Arc::new(GitServer::new(queue));
         vec![
             QueueSetup::new(with_ci.settings(), server(with_ci), Some(Arc::new(CiSystem::new(with_ci)))),
             QueueSetup::new(with_workers.settings(), server(with_workers), None),
         ]
+    }
+
+    pub(crate) fn git_link(&self, node: u8) -> Option<&Arc<GitLink>> {
+        self.git_links.get(&node)
+    }
+
+    /// The repository that a node follows, in a scenario with releases.
+    pub(crate) fn repository_of(&self, node: u8) -> Option<RepositorySetup> {
+        let link = Arc::clone(self.git_link(node)?);
+        let mut settings = RepositorySettings::new(self.with_ci.settings().tenant);
+        settings.name = Some(RELEASED_REPOSITORY.to_owned());
+        settings.poll = Some(FETCH_EVERY);
+        Some(RepositorySetup::new(settings, Some(link)))
     }
 
     /// Runs the developers and the workers. It never returns: builds go on while the judge waits.

@@ -152,7 +152,8 @@ fn hosts(sim: &mut Sim<'_>, plan: &Plan, weather: &Weather, queues: Option<&Queu
     for number in 1..=plan.scenario.nodes() {
         let seed = plan.seed.rotate_left(u32::from(number) * 7) ^ u64::from(number);
         let host = Host::new(number, &plan.scenario, seed, weather)?;
-        let host = if plan.scenario.region_of(number).is_apart { host } else { host.with_queues(&setups) };
+        let repository = queues.and_then(|queues| queues.repository_of(number));
+        let host = if plan.scenario.region_of(number).is_apart { host } else { host.with_queues(&setups, repository) };
         let started = host.clone();
         sim.host(host_of(number), move || {
             let host = started.clone();

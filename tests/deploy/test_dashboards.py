@@ -161,6 +161,12 @@ def until_none(what, find):
         pytest.fail(f"{error}: {last}")
 
 
+def test_the_alerts_pass_their_rule_tests():
+    if not shutil.which("promtool"):
+        cannot_run("promtool is not installed")
+    subprocess.run(["promtool", "test", "rules", "alerts.test.yml"], cwd=ALERTS_FILE.parent, check=True)
+
+
 def test_every_query_returns_data(cluster):
     cluster.back_up()
     first = cluster.nodes[0]

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod dev;
+mod dev_repository;
 mod import;
 mod mirror;
 mod validation;

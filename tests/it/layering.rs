@@ -109,6 +109,7 @@ fn the_http_layer_of_the_node_names_no_product() {
         "forges",
         "packages",
         "projections",
+        "repositories",
         "routes",
         "validation",
         "whereabouts",

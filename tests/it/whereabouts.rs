@@ -1,6 +1,8 @@
 //! Where is my change? With real nodes, real git and the command line.
 
 mod environments;
+mod repositories;
+mod repositories_tags;
 mod team;
 mod waiting;
 

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `redis` Redis,
-//! `packages` nginx, `validation` and `where` git, `events` nothing, the others root, iproute2 and iptables.
+//! `packages` nginx, `validation`, `where` and `repositories` git, `events` nothing, the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -19,6 +19,7 @@ mod packages;
 mod process;
 mod purging;
 mod redis;
+mod repositories;
 mod table;
 mod validation;
 mod visible;
@@ -33,7 +34,7 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 12] = [
+const MEASURES: [Measure; 13] = [
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
@@ -46,6 +47,7 @@ const MEASURES: [Measure; 12] = [
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
     ("validation", "from an ingest to its build, and a thousand idle branches", validation::measure),
     ("where", "where a change is, among 100,000 artifacts and 10,000 pull requests", whereabouts::measure),
+    ("repositories", "histories of 25,000 and of a million commits, beside git tag --contains", repositories::measure),
 ];
 
 fn main() -> ExitCode {
@@ -53,7 +55,7 @@ fn main() -> ExitCode {
     let known = |name: &String| MEASURES.iter().any(|(known, ..)| known == name);
     if wanted.is_empty() || !wanted.iter().all(known) {
         println!("Usage: measure <MEASURE>...\n");
-        MEASURES.iter().for_each(|(name, what, _)| println!("  {name:<12}{what}"));
+        MEASURES.iter().for_each(|(name, what, _)| println!("  {name:<14}{what}"));
         return ExitCode::from(2);
     }
     let mut table = Table::begin();

@@ -80,9 +80,12 @@ pub(crate) enum Command {
     ///
     /// It has three nodes in three regions, with real data. The tour posts a transition and reads its cursor, cuts a node off and
     /// reconnects it, follows a change to production, and kills the leader of the ledger. The nodes run until Ctrl-C.
+    ///
+    /// With --repository, it starts one node that follows your own repository, for `plimsoll where`.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev
+  $ plimsoll dev --repository .
   $ plimsoll dev --nodes 1
   $ plimsoll dev --data-dir ./plimsoll-dev --engine redb")]
     Dev(DevArguments),

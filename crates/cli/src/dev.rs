@@ -1,5 +1,6 @@
 //! `plimsoll dev`: a cluster on this machine, and the main job shown on a real trace.
 
+mod follow;
 mod node_control;
 mod nodes;
 mod repository;
@@ -33,6 +34,11 @@ const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::una
 /// What `dev` takes.
 #[derive(Debug, Args)]
 pub(crate) struct DevArguments {
+    /// Follow this git repository, for `plimsoll where`: one node, no tour, and reads need no token.
+    ///
+    /// It is a URL, or any folder of a clone. The clone is only read.
+    #[arg(long, value_name = "URL|PATH", conflicts_with = "nodes")]
+    repository: Option<String>,
     /// The number of nodes, each in its own region, from 1 to 9.
     #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
@@ -54,6 +60,12 @@ pub(crate) struct DevArguments {
     cors_origins: Option<String>,
 }
 
+impl DevArguments {
+    fn node_count(&self) -> usize {
+        if self.repository.is_some() { 1 } else { usize::from(self.nodes) }
+    }
+}
+
 /// Starts the nodes, shows the main job, and stays up until it is told to stop.
 pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(), Failure> {
     check_listen(arguments.listen)?;
@@ -61,8 +73,11 @@ pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(),
     let telemetry = telemetry::begin(EnvFilter::new(LOG), LogFormat::Text, runtime.handle())?;
     let shown = runtime.block_on(async {
         let mut signals = Signals::new().context("cannot take signals")?;
+        if let Some(location) = &arguments.repository {
+            follow::check(location).await?;
+        }
         let data = Data::of(arguments)?;
-        let repository = match usize::from(arguments.nodes) {
+        let repository = match arguments.node_count() {
             ..LEDGER_NODES_MIN => None,
             _ => Repository::open(data.folder()).await.map_err(|error| Failure::Config {
                 detail: format!("cannot create a repository in {}: {error:#}", data.name()),
@@ -72,8 +87,13 @@ pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(),
         let result = match nodes::start(arguments, data.folder(), repository.as_ref(), &mut running).await {
             Ok(sites) => {
                 let (control, orders) = NodeControl::new();
-                let show = show_and_stay(Stage::new(sites, control, repository, printer), &data);
-                watch(&mut running, orders, &mut signals, show).await
+                let show = async {
+                    match arguments.repository {
+                        Some(_) => follow::introduce(&sites[0], &data.name(), printer).await,
+                        None => Stage::new(sites, control, repository, printer).play(&data.name()).await,
+                    }
+                };
+                watch(&mut running, orders, &mut signals, show_and_stay(show)).await
             }
             Err(failure) => Err(failure),
         };
@@ -158,8 +178,8 @@ async fn stop_all(running: Vec<RunningNode>) -> Result<(), StopError> {
 }
 
 /// Shows the main job; gives back why that failed, or else nothing, ever.
-async fn show_and_stay(stage: Stage<'_>, data: &Data) -> Failure {
-    match stage.play(&data.name()).await {
+async fn show_and_stay(show: impl Future<Output = Result<(), Failure>>) -> Failure {
+    match show.await {
         Ok(()) => std::future::pending().await,
         Err(failure) => failure,
     }

@@ -21,8 +21,8 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The arguments of `deployed`.
 #[derive(Debug, Args)]
 pub(crate) struct DeployedArguments {
-    /// The digest or the id of a package. Or a commit whose build is not a package, best as OWNER/REPO@COMMIT.
-    #[arg(value_name = "DIGEST|ID|COMMIT")]
+    /// The digest or the id of a package. Or a commit or tag whose build is not a package, best as OWNER/REPO@COMMIT.
+    #[arg(value_name = "DIGEST|ID|COMMIT|TAG")]
     what: String,
     /// The environment. It is created if it is new.
     #[arg(long, value_name = "ENVIRONMENT")]
@@ -71,7 +71,7 @@ pub(crate) async fn deployed(
         printer.remark("The subject of this package does not end in a commit, so `plimsoll where` cannot tell which changes it has.");
     }
     if environment.current.package_id.is_none()
-        && let Some(remark) = doubt_about_commit(what.trim())
+        && let Some(remark) = doubt_about_commit(what.trim(), environment.current.commit.as_deref().unwrap_or_default())
     {
         printer.remark(remark);
     }
@@ -89,9 +89,10 @@ pub(crate) async fn deployed(
 }
 
 /// Bare hex digits that were taken for a commit may have been meant as the digest of a package.
-fn doubt_about_commit(what: &str) -> Option<&'static str> {
+fn doubt_about_commit(what: &str, stored: &str) -> Option<&'static str> {
     match what.len() {
-        _ if what.contains(['@', '/']) => None,
+        // A tag is stored as its commit.
+        _ if !what.eq_ignore_ascii_case(stored) || what.contains('@') => None,
         40 => None,
         64 => Some("No package has this digest, so it was taken for a commit of a repository that uses SHA-256."),
         _ => Some("These digits were taken for the start of a commit. A package needs its whole digest, or its id."),

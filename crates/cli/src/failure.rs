@@ -60,6 +60,11 @@ pub(crate) enum Failure {
         /// Which of the two.
         detail: String,
     },
+    /// The change that a script waits for has reached its step, but with a doubt.
+    Doubted {
+        /// Which doubt.
+        detail: String,
+    },
     /// A script needs one change, and several match.
     Ambiguous {
         /// Which ones.
@@ -117,7 +122,7 @@ impl Failure {
             Self::Input(problem) => Exit::of_problem(problem),
             Self::Missing { .. } | Self::Refused { .. } | Self::Ambiguous { .. } => Exit::Refused,
             Self::Lines(exit) => *exit,
-            Self::Red { .. } | Self::Withdrawn { .. } => Exit::Conflict,
+            Self::Red { .. } | Self::Withdrawn { .. } | Self::Doubted { .. } => Exit::Conflict,
             Self::Passing { .. } | Self::NotGreen { .. } | Self::NotReached { .. } | Self::Unreachable(_) => {
                 Exit::Transient
             }
@@ -158,6 +163,7 @@ impl Failure {
             | Self::NotGreen { detail }
             | Self::NotReached { detail }
             | Self::Withdrawn { detail }
+            | Self::Doubted { detail }
             | Self::Ambiguous { detail } => detail.clone(),
             Self::Unreachable(unreachable) => unreachable.to_string(),
             Self::Lines(_) | Self::ClosedPipe => return None,
@@ -205,6 +211,7 @@ impl Failure {
                 own("not-reached", "The change has not reached the step in time", detail.clone())
             }
             Self::Withdrawn { detail } => own("withdrawn", "The change was closed or reverted", detail.clone()),
+            Self::Doubted { detail } => own("doubted", "The change may not be in the step", detail.clone()),
             Self::Ambiguous { detail } => own("ambiguous", "Several changes match", detail.clone()),
             Self::Missing { detail } => own("missing", "Not found", detail.clone()),
             Self::Unreachable(unreachable) => own("unreachable", UNREACHABLE, unreachable.to_string()),

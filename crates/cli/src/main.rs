@@ -23,6 +23,7 @@ mod own_files;
 mod packages;
 mod printer;
 mod projections;
+mod repositories;
 mod serve;
 mod validation;
 mod whereabouts;

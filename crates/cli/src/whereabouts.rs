@@ -6,7 +6,7 @@ pub(crate) mod subject;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{StepKind, StepState, WhereStep, Whereabouts};
+use plimsoll_client::wire::http::v1::{StaleHistory, StepKind, StepState, WhereStep, Whereabouts};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Consistency};
 
@@ -20,12 +20,12 @@ use crate::printer::{Lines, Printer, one_line, shell_word};
 /// The arguments of `where`.
 #[derive(Debug, Args)]
 pub(crate) struct WhereArguments {
-    /// A pull request as its URL or OWNER/REPO#NUMBER, a commit or 7 or more of its first digits, an artifact, a directive, or the id,
-    /// digest or name of a package.
+    /// A pull request as its URL or OWNER/REPO#NUMBER, or as '#7' or '!7' if the node follows one repository. Or a commit or 7 or more
+    /// of its first digits, a tag as OWNER/REPO@TAG, an artifact, a directive, or the id, digest or name of a package.
     #[arg(value_name = "CHANGE")]
     of: String,
-    /// Wait until the change is green in all queues that have it (green), in one (green:QUEUE), or runs in an environment
-    /// (running:ENVIRONMENT).
+    /// Wait until the change is green in all queues that have it (green), in one (green:QUEUE), is in a release that is no
+    /// pre-release (released), or runs in an environment (running:ENVIRONMENT).
     #[arg(long, value_name = "STEP", value_parser = Goal::parse)]
     pub(crate) wait: Option<Goal>,
     /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once. Without --wait, the timeout of one
@@ -36,6 +36,9 @@ pub(crate) struct WhereArguments {
     /// Stop waiting as soon as the change is red. Without it, the command waits for a fix.
     #[arg(long, requires = "wait")]
     fail_on_red: bool,
+    /// Fail if the step is reached with a doubt, such as "may be reverted by #9". Without it, the doubt is printed.
+    #[arg(long, requires = "wait")]
+    strict: bool,
     #[command(flatten)]
     consistency: ConsistencyArguments,
 }
@@ -48,7 +51,16 @@ pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
         }
         Some(goal) => {
             match gate::wait(*timeout, &printer.notices(), async || check(client, arguments, goal).await).await? {
-                Gate::Open(answer) => answer,
+                Gate::Open(answer) => {
+                    if let Some(doubt) = goal.doubt(&answer) {
+                        let detail = format!("{of} is {goal}, with a doubt: {doubt}");
+                        if arguments.strict {
+                            return Err(Failure::Doubted { detail });
+                        }
+                        printer.remark(detail);
+                    }
+                    answer
+                }
                 Gate::Closed(reason) => {
                     let detail = format!("{of} is not {goal} after {} s: {reason}", timeout.as_secs_f64());
                     return Err(Failure::NotReached { detail });
@@ -70,8 +82,8 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
     }
     let answer = match client.whereabouts(of, Consistency::Latest).await {
         Ok(answer) => answer,
-        Err(error) if error.kind() == Some(Kind::NotFound) => {
-            return Ok(Gate::Closed(format!("nothing matches {of:?} yet")));
+        Err(error) if matches!(error.kind(), Some(Kind::NotFound | Kind::NotReady)) => {
+            return Ok(Gate::Closed(error.to_string()));
         }
         Err(error) => return Err(Failure::request(format!("find {of:?}"))(error)),
     };
@@ -94,7 +106,11 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
         Goal::Running(name) if is_unknown(client, name).await => {
             Ok(Gate::Closed(format!("there is no environment {name} yet")))
         }
-        _ => Ok(Gate::Closed(reason)),
+        _ => Ok(Gate::Closed(match &answer.stale_history {
+            // Without the age, which would make each check a new reason.
+            Some(stale) => format!("{reason}. {}", trouble(stale)),
+            None => reason,
+        })),
     }
 }
 
@@ -128,13 +144,65 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
         let age = staleness_ms.map_or_else(|| "of any age".to_owned(), |age| format!("{} s old", age.div_ceil(1_000)));
         lines.push(format!("This node is cut off from the quorum: what it shows may be {age}."));
     }
+    lines.extend(answer.stale_history.iter().map(|stale| one_line(&format!("{}. {}.", trouble(stale), age(stale)))));
     lines.join("\n")
+}
+
+/// Which repository is not current, and why.
+fn trouble(StaleHistory { repository, error, .. }: &StaleHistory) -> String {
+    let repository = repository.as_deref().unwrap_or("the repository");
+    match error {
+        Some(error) => format!("This node cannot read {repository}: {}", error.trim_end().trim_end_matches('.')),
+        None => format!("This node is still reading {repository}"),
+    }
+}
+
+fn age(stale: &StaleHistory) -> String {
+    let age = match stale.age_ms.map(|age| age.div_ceil(1_000)) {
+        None => return "Commits and tags may be missing from this answer".to_owned(),
+        Some(seconds @ ..120) => format!("{seconds} s"),
+        Some(seconds @ ..7_200) => format!("{} min", seconds / 60),
+        Some(seconds) => format!("{} h", seconds / 3_600),
+    };
+    format!("The history in this answer is {age} old")
 }
 
 fn label(step: &WhereStep) -> String {
     match (step.kind(), step.state()) {
         (StepKind::Running, StepState::Behind | StepState::Reverted) => "not running".to_owned(),
-        (StepKind::Merged | StepKind::Validated | StepKind::Running, _) => step.state.replace('_', " "),
+        (StepKind::Released, StepState::PreRelease) => "pre-release".to_owned(),
+        (StepKind::Merged | StepKind::Validated | StepKind::Released | StepKind::Running, _) => {
+            step.state.replace('_', " ")
+        }
         _ => step.kind.replace('_', " "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_is_labelled_by_its_state() {
+        let step = |state: &str| WhereStep { kind: "released".into(), state: state.into(), ..WhereStep::default() };
+        let labels = ["released", "pre_release", "reverted"].map(|state| label(&step(state)));
+        assert_eq!(labels, ["released", "pre-release", "reverted"]);
+    }
+
+    #[test]
+    fn an_answer_from_an_old_history_says_why_and_how_old() {
+        let last_line = |stale| {
+            let text = text(&Whereabouts { stale_history: Some(stale), ..Whereabouts::default() });
+            text.lines().last().unwrap().to_owned()
+        };
+        let (repository, error) = (Some("acme/web".into()), Some("no route.".into()));
+        assert_eq!(
+            last_line(StaleHistory { repository, error, fetched_at: None, age_ms: Some(300_000) }),
+            "This node cannot read acme/web: no route. The history in this answer is 5 min old."
+        );
+        assert_eq!(
+            last_line(StaleHistory::default()),
+            "This node is still reading the repository. Commits and tags may be missing from this answer."
+        );
     }
 }

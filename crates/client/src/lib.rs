@@ -62,6 +62,7 @@ mod packages;
 mod post;
 mod projections;
 mod recent_writes;
+mod repositories;
 mod retry;
 pub mod sse;
 #[cfg(test)]

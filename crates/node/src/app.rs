@@ -31,6 +31,7 @@ use crate::packages::PackageOptions;
 use crate::packages::file_quota::FileQuota;
 use crate::packages::upload_joins::UploadJoins;
 use crate::packages::upload_leases::UploadLeases;
+use crate::repositories::all::Repositories;
 use crate::validation::queues::Queues;
 use crate::whereabouts::lookup::Indexes;
 
@@ -65,6 +66,7 @@ pub(crate) struct Inner {
     pub(crate) github: GithubOptions,
     pub(crate) packages: PackageOptions,
     pub(crate) queues: Queues,
+    pub(crate) repositories: Repositories,
     pub(crate) indexes: Indexes,
     pub(crate) metrics: Metrics,
     /// Becomes true when the node stops: long answers (waits, event streams, batches) end then.
@@ -91,6 +93,8 @@ pub(crate) struct RequestState {
     pub(crate) file_quota: Arc<FileQuota>,
     /// Set by the owner of the node, if its program is the command line.
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    /// Set by the owner of the node, if requests must name a loopback host.
+    pub(crate) is_loopback_only: Arc<AtomicBool>,
 }
 
 impl FromRequestParts<Self> for App {
@@ -213,6 +217,7 @@ mod fixture {
                 github: GithubOptions::default(),
                 packages: PackageOptions::default(),
                 queues: Queues::default(),
+                repositories: Repositories::default(),
                 indexes: Indexes::default(),
                 metrics: Metrics::new(identity.node, []),
                 // Leaked, so that the receivers do not take its end for the node's.

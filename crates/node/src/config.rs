@@ -263,7 +263,15 @@ impl Config {
             queues.filter(|queue| self.tokens.iter().all(|token| *token.tenant() != queue.tenant)).map(|queue| {
                 format!("the tenant {} of the validation queue {} has no API token", queue.tenant, queue.name)
             });
-        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(without_token).collect()
+        let anonymous = self.tenant_of(&self.anon_read);
+        let has_reader = |tenant: &TenantId| {
+            anonymous.as_ref() == Some(tenant) || self.tokens.iter().any(|token| token.tenant() == tenant)
+        };
+        let tenants = self.validation.repositories.iter().map(|entry| &entry.settings.tenant);
+        let unread = (1..).zip(tenants).filter(|(_, tenant)| !has_reader(tenant));
+        let unread =
+            unread.map(|(place, tenant)| format!("the tenant {tenant} of repository {place} has no API token"));
+        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(without_token).chain(unread).collect()
     }
 
     /// The engine's share of the cache: a sixth, for the scans and lists that nothing else caches.

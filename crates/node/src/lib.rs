@@ -7,6 +7,7 @@
 //! - [`migration`]: brings a data directory to the current format.
 //! - [`node`]: starts and stops a node.
 //! - [`platform`]: its clock, randomness, disks and network.
+//! - [`repositories`]: follows the history of git repositories.
 //! - [`restore`]: fills a data directory from a backup.
 //! - [`tls`]: mutual TLS between nodes.
 //! - [`validation`]: validates the heads of branches.
@@ -34,6 +35,7 @@ mod node_options;
 pub mod packages;
 pub mod platform;
 mod projections;
+pub mod repositories;
 mod routes;
 mod running_node;
 mod tasks;

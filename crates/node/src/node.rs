@@ -24,7 +24,9 @@ use crate::metrics::Metrics;
 use crate::platform::{Listener, Platform};
 use crate::projections::purging;
 use crate::routes;
-use crate::tasks::background::{Background, start_github, start_indexes, start_packages, start_validation, watch_disk};
+use crate::tasks::background::{
+    Background, start_github, start_indexes, start_packages, start_repositories, start_validation, watch_disk,
+};
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
 use crate::tasks::writer::{WriterTask, Writing};
@@ -50,14 +52,14 @@ impl Node {
         Self::start_with(options, platform, ValidationSetup::default()).await
     }
 
-    /// Starts a node that also validates branches.
+    /// Starts a node that also validates branches and follows repositories.
     pub async fn start_with(
         options: NodeOptions,
         platform: Platform,
         mut validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
         let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
-        let random = SplitMix64::new(platform.seed);
+        let (random, (router, description)) = (SplitMix64::new(platform.seed), routes::described_routes());
         let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform)).transpose()?;
         let (projections, writer) = open_store(&options, &platform, &random)?;
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
@@ -70,12 +72,10 @@ impl Node {
         let (ledger, ledger_tasks) = ledger::start(platform.ledger, disk, peers, random.draw()).await.unzip();
         let purges = (cluster.as_ref(), (!lacks_peer_port).then_some((&platform.wall_clock, options.retention)));
         let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections, purges);
-        let (free_bytes, reserve_bytes) = (platform.free_bytes, options.reserve_bytes);
-        let kept = platform.blobs.map(|blobs| blobs.with_reserve(Arc::clone(&free_bytes), reserve_bytes));
+        let kept = platform.blobs.map(|all| all.with_reserve(Arc::clone(&platform.free_bytes), options.reserve_bytes));
         let (files, others) = ((kept, platform.bucket, platform.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
         let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
-        let (router, description) = routes::described_routes();
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
@@ -91,14 +91,15 @@ impl Node {
             rate_limits: RateLimits::new(options.rate),
             github: options.github,
             packages: options.packages,
+            repositories: start_repositories(&mut background, &validation, &queues, &platform.wall_clock),
             queues,
             indexes: start_indexes(&mut background, &projections),
             metrics: Metrics::new(identity.node, routes::measured(&description)).with_webhooks(validation.webhooks),
             draining: Arc::default(),
             log_lines_lost: platform.log_lines_lost,
             stopping,
-            free_bytes,
-            reserve_bytes,
+            free_bytes: platform.free_bytes,
+            reserve_bytes: options.reserve_bytes,
             requests: RequestState::default(),
         });
         start_github(&mut background, &app, identity.node, (platform.github, &platform.wall_clock));
@@ -111,6 +112,7 @@ impl Node {
             format: projections.format(),
             draining: Arc::clone(&server.app.draining),
             program: Arc::clone(&server.app.requests.program),
+            is_loopback_only: Arc::clone(&server.app.requests.is_loopback_only),
             access: server.app.access.clone(),
             https: platform.https,
             stop,

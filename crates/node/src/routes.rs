@@ -20,7 +20,8 @@ use crate::http::{cors, probes};
 use crate::projections::artifact_in_query;
 use crate::validation::queue_in_path;
 use crate::{
-    backup, cluster, console, directives, environments, forges, packages, projections, validation, whereabouts,
+    backup, cluster, console, directives, environments, forges, packages, projections, repositories, validation,
+    whereabouts,
 };
 
 /// Every described route, without the node it will serve, and its description.
@@ -32,6 +33,7 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
         .merge(tagged("validation", validation::routes::router()))
         .merge(tagged("environments", environments::routes::router()))
         .merge(whereabouts::routes::router())
+        .merge(repositories::routes::router())
         .merge(forges::github::routes::router())
         .merge(tagged("backup", backup::routes::router()))
         .merge(cluster::routes::router())

@@ -31,6 +31,7 @@ pub struct RunningNode {
     pub(crate) format: Format,
     pub(crate) draining: Arc<AtomicBool>,
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+    pub(crate) is_loopback_only: Arc<AtomicBool>,
     pub(crate) access: Access,
     pub(crate) https: Option<Arc<Https>>,
     pub(crate) stop: watch::Sender<bool>,
@@ -73,6 +74,13 @@ impl RunningNode {
             Ok(program) => drop(self.program.set(Arc::new(program))),
             Err(error) => tracing::warn!(%error, "cannot open the node's own program, so GET /client will answer 404"),
         }
+    }
+
+    /// From now on, answers 403 to a request whose host is not `localhost` or a loopback address.
+    ///
+    /// A web page can point its own name at this machine. That would let it read a node that needs no token, or has a public one.
+    pub fn refuse_foreign_hosts(&self) {
+        self.is_loopback_only.store(true, Ordering::Relaxed);
     }
 
     /// The node.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`writer`] | the thread `plimsoll-writer`, which writes projections |
 //! | [`ledger`] | the consensus, and the thread `plimsoll-ledger`, which writes the ledger's copy |
-//! | [`background`] | purging, expiry, replication and garbage collection of files, GitHub polling, certificate reloads, the disk watchdog |
+//! | [`background`] | purging, expiry, replication and garbage collection of files, GitHub polling, fetches of repositories, certificate reloads, the disk watchdog |
 //! | [`connections`] | the HTTP server, which owns a task for each connection |
 
 pub(crate) mod background;

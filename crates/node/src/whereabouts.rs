@@ -1,19 +1,18 @@
-//! Answers "where is my change?" from this node's copies of both planes. It writes nothing, and asks no other node.
+//! Answers "where is my change?" from this node's copies of both planes and of the repositories. It writes nothing, and asks no other node.
 //!
-//! - `search` finds what a text names, `change` connects that with its pull request and its commit, and `branches` finds it on the queues.
-//! - `origin`, `landing` and `delivery` add the steps to a `report`: what was asked for and tracked; merged and validated; packaged and running.
-//! - `lookup` is what they all read. Its three indexes are in memory and derived, so they need no format: `crate::projections::artifact_index`,
-//!   `package_index` and `line_index`.
+//! - `search` finds what a text names, `change` connects that with its pull request and its commit, and `trail` follows it through a history.
+//! - `origin`, `landing`, `verdict` and `delivery` add the steps to a `report`: asked for and tracked; merged and released; validated;
+//!   packaged and running. `not_found` says why there is none.
+//! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `crate::projections::artifact_index` and
+//!   `package_index`.
 //!
-//! The conventions that join these are in `plimsoll_domain::whereabouts`.
+//! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_domain::history`.
 
-mod branches;
 mod change;
 mod delivery;
 mod landing;
-mod line_index;
 pub(crate) mod lookup;
-pub(crate) mod not_found_hint;
+mod not_found;
 mod origin;
 mod package_index;
 mod report;
@@ -21,16 +20,24 @@ pub(crate) mod routes;
 mod search;
 #[cfg(test)]
 mod tests;
+mod trail;
+mod verdict;
 
 use plimsoll_wire::http::v1::Whereabouts;
 
 use self::change::Change;
 use self::lookup::{Lookup, LookupError};
-use self::report::Report;
+use self::report::{Report, stale};
 use self::search::{MATCHES_MAX, Match, search};
+use self::trail::Trail;
 
 /// The answer for a text, without its age; `None` if nothing matches.
 pub(crate) async fn answer(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, LookupError> {
+    let first = answer_as_fetched(lookup, text).await?;
+    if lookup.fetch_missing().await { answer_as_fetched(lookup, text).await } else { Ok(first) }
+}
+
+async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, LookupError> {
     let search::Matches { mut known, guessed } = search(lookup, text).await?;
     if let Some(guessed) = guessed {
         let answer = follow(lookup, &guessed).await?;
@@ -66,8 +73,11 @@ async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts
         }
     };
     origin::add_steps(lookup, &change, &mut report).await?;
-    let landings = landing::add_steps(lookup, &change, &mut report).await?;
-    delivery::add_steps(lookup, &change, &landings, &mut report).await?;
+    let trails = Trail::all_of(lookup, &change).await?;
+    landing::add_steps(lookup, &change, &trails, &mut report).await?;
+    delivery::add_steps(lookup, &change, &trails, &mut report).await?;
+    report.stale_history =
+        trails.iter().map(|trail| &**trail.repository).chain(change.followed(lookup)).find_map(stale);
     let (name, url) = change.pull_request.map_or((None, None), |id| (id.name, id.url));
     Ok(report.into_answer(name.map_or_else(|| found.to_json().of, |name| name.to_string()), url))
 }

@@ -204,7 +204,7 @@ kinds! {
     UpgradeNeeded = "upgrade-needed", 503, "All members must be upgraded first";
     /// Send the same request again: it succeeds when the file is complete.
     UploadJoining = "upload-joining", 503, "The parts of the upload are being joined";
-    /// The node cannot read the repository of the queue, or is still fetching it; `detail` has the reason.
+    /// The node cannot read the repository of a queue or of a deployed tag, or is still fetching it; `detail` has the reason.
     SourceUnavailable = "source-unavailable", 503, "Source control cannot be reached";
     /// A node of an earlier release is read-only until `plimsoll migrate` has run.
     MigrationPending = "migration-pending", 503, "The data directory needs a migration";

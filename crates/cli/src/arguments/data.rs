@@ -19,18 +19,31 @@ use crate::whereabouts::WhereArguments;
 pub(crate) enum DataCommand {
     /// Show how far a change has come, and what it waits for
     ///
-    /// The steps are: asked for, tracked, merged, green, packaged, running. One that is not configured or not known is left out. If
-    /// several things match, the command lists them.
+    /// The steps are: asked for, tracked, merged, green, released, packaged, running. One that is not configured or not known is left
+    /// out. If several things match, the command lists them.
     ///
     /// With --wait, the command keeps waiting while nothing matches, and while no node with a quorum can be reached. The exit code is 0
-    /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted or is red with --fail-on-red, and 5 if several
-    /// things match.
+    /// when the step is reached, 3 after the timeout, 4 if the change was closed or reverted, is red with --fail-on-red or is in doubt with
+    /// --strict, and 5 if several things match.
     #[command(after_help = "\
 Examples:
   $ plimsoll where https://github.com/acme/web/pull/7
+  $ plimsoll where '#7'
   $ plimsoll where 4f1c2e9
+  $ plimsoll where acme/web@v1.4.2
+  $ plimsoll where acme/web#7 --wait released --strict
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
     Where(WhereArguments),
+    /// List the repositories that a node follows, and whether it can read them
+    ///
+    /// The state is reading until the first fetch has ended, then ready or failing. Each node fetches by itself.
+    #[command(after_help = "\
+Example:
+  $ plimsoll repositories")]
+    Repositories {
+        #[command(flatten)]
+        pages: PageArguments,
+    },
     /// Report that a package or a commit now runs in an environment
     ///
     /// This is the last line of a deploy job; Plimsoll deploys nothing itself. The package, and the two that ran there before it, do not
@@ -38,7 +51,8 @@ Examples:
     #[command(after_help = "\
 Examples:
   $ plimsoll deployed blake3:013c… --to eu-production --link https://eu.acme.example
-  $ plimsoll deployed acme/web@4f1c2e9 --to staging")]
+  $ plimsoll deployed acme/web@4f1c2e9 --to staging
+  $ plimsoll deployed acme/web@v1.4.2 --to lts")]
     Deployed(DeployedArguments),
     /// List the environments, with what runs in each
     #[command(after_help = "\

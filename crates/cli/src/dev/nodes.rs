@@ -26,7 +26,7 @@ const TENANT: &str = "dev";
 const CLUSTER: &str = "dev";
 
 /// The default address of the first node, as for `plimsoll serve`.
-const USUAL_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7171);
+pub(super) const USUAL_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7171);
 
 /// A node hears of its peers on this machine only, at any port.
 const PEER_ADDRESS: &str = "127.0.0.1:0";
@@ -62,7 +62,7 @@ pub(super) async fn start(
     repository: Option<&Repository>,
     running: &mut Vec<RunningNode>,
 ) -> Result<Vec<Site>, Failure> {
-    let count = usize::from(arguments.nodes);
+    let count = arguments.node_count();
     check_count(data, count)?;
     let mut sites = Vec::with_capacity(count);
     for place in 0..count {
@@ -87,6 +87,9 @@ pub(super) async fn start(
             ]);
         }
         flags.extend(arguments.cors_origins.clone().map(|origins| ("cors_origins", origins)));
+        if let Some(location) = &arguments.repository {
+            flags.extend([("repository", location.clone()), ("anon_read", TENANT.to_owned())]);
+        }
         let file = repository.map(|repository| ("the demo's configuration".into(), repository.configuration()));
         let mut settings = Sources { file, flags, ..Sources::default() };
         let node = start_one(&settings).await?;
@@ -114,7 +117,10 @@ pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure
     let started = async {
         Node::start_with(options, Platform::real(&config).await?, ValidationSetup::real(&config).await?).await
     };
-    started.await.inspect(RunningNode::hand_out_program).map_err(|error| failure(&error))
+    let node = started.await.map_err(|error| failure(&error))?;
+    node.refuse_foreign_hosts();
+    node.hand_out_program();
+    Ok(node)
 }
 
 fn region(place: usize) -> String {

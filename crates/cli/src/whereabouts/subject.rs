@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, CommitRef, Consistency, PageQuery, RepositoryName};
 use tokio::time::timeout;
 
-/// How long the queues are waited for, which are needed only for a remark.
-const QUEUES_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the repositories are waited for, which are needed only for a remark.
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The remark on the subject of a package or a deployment. That is stored, so a failure to read is ignored.
 pub(crate) async fn remark(client: &Client, subject: &str) -> Option<String> {
@@ -15,13 +16,27 @@ pub(crate) async fn remark(client: &Client, subject: &str) -> Option<String> {
         return hides_commit(subject).then(|| remark.to_owned());
     };
     let repository = commit.repository.as_ref()?;
+    let followed = timeout(LIST_TIMEOUT, followed(client)).await.ok()??;
+    let may_have_it = |name: &Option<String>| commit.may_be_in(name.as_deref().map(RepositoryName::new).as_ref());
+    (!followed.is_empty() && !followed.iter().any(may_have_it)).then(|| {
+        format!(
+            "No queue has the repository {repository}, and it is not among `plimsoll repositories`, so `plimsoll where` counts only this \
+             very commit."
+        )
+    })
+}
+
+/// The names of the followed repositories, if one page has them all. An older node follows only those of its queues.
+async fn followed(client: &Client) -> Option<Vec<Option<String>>> {
     let query = PageQuery { limit: Some(1_000), page: None };
-    let queues = timeout(QUEUES_TIMEOUT, client.validation_queues(&query, Consistency::Local)).await.ok()?.ok()?;
-    let mut known = queues.items.iter().map(|queue| queue.repository.as_deref().map(RepositoryName::new));
-    let is_unknown =
-        !queues.items.is_empty() && queues.next.is_none() && !known.any(|known| commit.may_be_in(known.as_ref()));
-    is_unknown
-        .then(|| format!("No queue has the repository {repository}, so `plimsoll where` counts only this very commit."))
+    match client.repositories(&query).await {
+        Ok(page) => page.next.is_none().then(|| page.items.into_iter().map(|one| one.name).collect()),
+        Err(error) if error.kind() == Some(Kind::NoSuchRoute) => {
+            let page = client.validation_queues(&query, Consistency::Local).await.ok()?;
+            page.next.is_none().then(|| page.items.into_iter().map(|queue| queue.repository).collect())
+        }
+        Err(_) => None,
+    }
 }
 
 /// Whether a text has a whole id of a commit, or its first digits after `@`.

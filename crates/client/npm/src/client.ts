@@ -9,8 +9,12 @@ import { isProblem, type ProblemName } from "./problem.js";
 type Schemas = components["schemas"];
 export type Cursor = Schemas["Cursor"];
 export type Projection = Schemas["Projection"];
+export type Repository = Schemas["Repository"];
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
+export type WhereStep = Schemas["WhereStep"];
+export type Evidence = Schemas["Evidence"];
+export type StaleHistory = Schemas["StaleHistory"];
 
 /** The most artifacts whose cursors one request reads. */
 const CURSORS_MAX = 1_000;
@@ -78,6 +82,18 @@ export class Plimsoll {
   /** How far a change has come, and what it waits for; `null` if nothing matches. */
   where(of: string, signal?: AbortSignal): Promise<Whereabouts | null> {
     return orNull(this.get("/where", { query: { of }, ...(signal && { signal }) }), "not-found");
+  }
+
+  /** All repositories that the node follows, and whether it can read them. */
+  async repositories(signal?: AbortSignal): Promise<Repository[]> {
+    const all: Repository[] = [];
+    const query: { page?: string } = {};
+    for (;;) {
+      const { items, next } = await this.get("/repositories", { query, ...(signal && { signal }) });
+      all.push(...items);
+      if (!next) return all;
+      query.page = next;
+    }
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */

@@ -2,7 +2,18 @@
 
 export type { Data, Method, PathOf } from "./call.js";
 export type { Followed, FollowOptions } from "./changes.js";
-export { type Answer, type Cursor, Plimsoll, type Projection, type TokenAndTime, type Whereabouts } from "./client.js";
+export {
+  type Answer,
+  type Cursor,
+  type Evidence,
+  Plimsoll,
+  type Projection,
+  type Repository,
+  type StaleHistory,
+  type TokenAndTime,
+  type Whereabouts,
+  type WhereStep,
+} from "./client.js";
 export type { components, paths } from "./generated/api.js";
 export type { Options } from "./nodes.js";
 export { isProblem, type Problem, ProblemError, type ProblemName, UnansweredError } from "./problem.js";

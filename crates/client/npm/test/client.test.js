@@ -55,6 +55,10 @@ test("what is not projected is told from what is no route", async () => {
   });
 });
 
+test("a node without a repository follows none", async () => {
+  assert.deepEqual(await plimsoll.repositories(), []);
+});
+
 test("a change is followed from its merge to an environment", async () => {
   const merge_commit = "4f1c2e9".padEnd(40, "0");
   assert.equal(await plimsoll.where("acme/web#7"), null);

@@ -17,6 +17,8 @@ const DIGEST_PREFIXES: [&str; 2] = ["sha256:", "blake3:"];
 pub struct CommitRef {
     /// The repository, if the text has `owner/name@` before the digits. A single word there may be the name of anything.
     pub repository: Option<RepositoryName>,
+    /// Such a single word.
+    word: Option<RepositoryName>,
     /// 7 to 64 lower-case hex digits.
     digits: Arc<str>,
 }
@@ -33,8 +35,9 @@ impl CommitRef {
         if ends_in_uuid(text) || DIGEST_PREFIXES.iter().any(|prefix| before.ends_with(prefix)) {
             return None;
         }
-        let repository = before.strip_suffix('@').map(RepositoryName::new).filter(|name| name.as_str().contains('/'));
-        Some(Self { repository, digits: digits.to_ascii_lowercase().into() })
+        let mut word = before.strip_suffix('@').map(RepositoryName::new).filter(|name| !name.as_str().is_empty());
+        let repository = word.take_if(|name| name.as_str().contains('/'));
+        Some(Self { repository, word, digits: digits.to_ascii_lowercase().into() })
     }
 
     /// Reads a text that names nothing but a commit: its digits alone, after `@`, or at the end of a URL.
@@ -50,7 +53,18 @@ impl CommitRef {
     }
 
     pub fn new(repository: Option<RepositoryName>, commit: &CommitId) -> Self {
-        Self { repository, digits: commit.as_str().into() }
+        Self { repository, word: None, digits: commit.as_str().into() }
+    }
+
+    /// The same with the whole id.
+    #[must_use]
+    pub fn completed(&self, commit: &CommitId) -> Self {
+        Self { digits: commit.as_str().into(), ..self.clone() }
+    }
+
+    /// What stands before the `@`, also if it is a single word.
+    pub fn named(&self) -> Option<&RepositoryName> {
+        self.repository.as_ref().or(self.word.as_ref())
     }
 
     /// The digits, in lower case.

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::title::Mention;
 use crate::ledger::directives::PullRequestUrl;
 use crate::newtype::text_accessors;
 
@@ -115,17 +114,14 @@ impl PullRequestId {
         Self { name: Some(name), url: None, is_merge_request }
     }
 
-    /// Whether a number in the title of a commit of its repository means this pull request. At GitLab, `#7` is an issue.
-    pub fn is_meant_by(&self, mention: Mention) -> bool {
-        let is_at_gitlab =
-            || self.is_merge_request || self.url.as_ref().is_some_and(|url| url.as_str().contains("/merge_requests/"));
-        self.name.as_ref().is_some_and(|name| name.number == mention.number)
-            && (mention.is_merge_request || !is_at_gitlab())
+    /// Whether it is known to be at GitLab, where `#7` is an issue.
+    pub fn is_at_gitlab(&self) -> bool {
+        self.is_merge_request || self.url.as_ref().is_some_and(|url| url.as_str().contains("/merge_requests/"))
     }
 }
 
 /// Digits without a sign.
-pub(super) fn number(digits: &str) -> Option<u64> {
+fn number(digits: &str) -> Option<u64> {
     digits.parse().ok().filter(|_| !digits.starts_with('+'))
 }
 
@@ -180,12 +176,5 @@ mod tests {
         for text in ["#7", "acme/web#", "acme/web#+7", "acme/web#7a", "https://github.com/acme/web#7"] {
             assert_eq!(PullRequestName::parse(text), None, "{text}");
         }
-    }
-
-    #[test]
-    fn an_issue_of_gitlab_is_not_its_merge_request() {
-        let id = PullRequestId::at(url("https://gitlab.example/acme/web/-/merge_requests/7"));
-        assert!(id.is_meant_by(Mention { number: 7, is_merge_request: true }));
-        assert!(!id.is_meant_by(Mention { number: 7, is_merge_request: false }));
     }
 }

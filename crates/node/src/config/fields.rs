@@ -61,11 +61,30 @@ impl<'a> Fields<'a> {
 
     /// The entries of an array of tables.
     pub(crate) fn tables(&self, key: &str, count_max: usize) -> Result<&'a [Value], String> {
-        let tables = self.value(key, |value| match value.as_array() {
-            Some(tables) if tables.len() <= count_max => Ok(tables.as_slice()),
-            Some(tables) => Err(format!("must have at most {count_max} entries, and has {}", tables.len())),
-            None => Err("must be a list of tables, each with a header in double brackets".to_owned()),
-        });
-        Ok(tables?.unwrap_or_default())
+        Ok(self.value(key, |list| tables(list, count_max))?.unwrap_or_default())
     }
+}
+
+/// The entries of an array of tables.
+pub(crate) fn tables(list: &Value, count_max: usize) -> Result<&[Value], String> {
+    match list.as_array() {
+        Some(tables) if tables.len() <= count_max => Ok(tables.as_slice()),
+        Some(tables) => Err(format!("must have at most {count_max} entries, and has {}", tables.len())),
+        None => Err("must be a list of tables, each with a header in double brackets".to_owned()),
+    }
+}
+
+/// Reads a list of tables. An error has the name of its table, or else its position.
+pub(crate) fn each<Parsed>(
+    noun: &str,
+    tables: &[Value],
+    parse: impl Fn(&Value) -> Result<Parsed, String>,
+) -> Result<Vec<Parsed>, String> {
+    let parsed = (1..).zip(tables).map(|(position, table)| {
+        parse(table).map_err(|rule| match table.get("name").and_then(Value::as_str) {
+            Some(name) => format!("{noun} {name:?}: {rule}"),
+            None => format!("{noun} {position}: {rule}"),
+        })
+    });
+    parsed.collect()
 }

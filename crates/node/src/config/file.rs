@@ -8,20 +8,28 @@ use super::setting::{Setting, TOKENS};
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::http::access::{BearerToken, Scopes, TokenRule};
-use crate::validation::settings;
+use crate::{repositories, validation};
+
+/// The parts of a file that can be read only when the API tokens are known.
+#[derive(Default)]
+pub(super) struct Deferred {
+    pub(super) validation: Option<Value>,
+    pub(super) repositories: Option<Value>,
+}
 
 /// Applies the settings of a file. The errors of the TOML library quote the line they are about, which may hold a
 /// secret, so only what they say and where is taken from them.
-///
-/// Returns the table `validation`, which can be read only when the API tokens are known.
-pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Option<Value>, ConfigError> {
+pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Deferred, ConfigError> {
     let mut table: Table = text.parse().map_err(|error: toml::de::Error| {
         let line = error.span().map_or(1, |span| line_of(text, span.start));
         let hint = text.lines().nth(line - 1).and_then(typography_hint).unwrap_or_default();
         ConfigError::Syntax { path: path.to_path_buf(), line, rule: format!("{}{hint}", error.message()) }
     })?;
     let origin = Origin::File(path.to_path_buf());
-    let validation = table.remove(settings::KEY);
+    let deferred = Deferred {
+        validation: table.remove(validation::settings::KEY),
+        repositories: table.remove(repositories::settings::KEY),
+    };
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });
@@ -34,7 +42,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Opti
             }
         }
     }
-    Ok(validation)
+    Ok(deferred)
 }
 
 /// Word processors, wikis and chats replace characters with ones that look the same.

@@ -1,16 +1,18 @@
 //! Makes a [`Config`] from the defaults, a file, variables and flags, and checks how its settings fit together.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_domain::id::{ClusterName, Region};
+use plimsoll_domain::id::{ClusterName, Region, TenantId};
 
+use super::setting::{REPOSITORY, variable_of};
 use super::settings::SETTINGS;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
 use crate::forges::github::GithubOptions;
 use crate::http::access::only_tenant;
 use crate::packages::PackageOptions;
+use crate::repositories;
 use crate::validation::{self, ValidationOptions};
 
 /// The sources of settings. They have secrets, so they cannot be printed.
@@ -25,6 +27,19 @@ pub struct Sources {
     pub flags: Vec<(&'static str, String)>,
 }
 
+impl Sources {
+    /// Which source has the last word on a setting that is set.
+    fn origin_of(&self, key: &str) -> Origin {
+        let variable = variable_of(key);
+        let has_variable = self.variables.iter().any(|(name, value)| *name == variable && !value.is_empty());
+        match &self.file {
+            _ if self.flags.iter().any(|(flag, _)| *flag == key) => Origin::Flag,
+            Some((path, _)) if !has_variable => Origin::File(path.clone()),
+            _ => Origin::Variable,
+        }
+    }
+}
+
 impl Config {
     /// Loads the settings, over the defaults.
     ///
@@ -32,8 +47,8 @@ impl Config {
     /// [`ConfigError`]: the first that cannot be used.
     pub fn load(sources: &Sources) -> Result<Self, ConfigError> {
         let mut config = Self::defaults();
-        let validation = match &sources.file {
-            Some((path, text)) => file::apply(path, text, &mut config)?.map(|table| (path, table)),
+        let deferred = match &sources.file {
+            Some((path, text)) => Some((path, file::apply(path, text, &mut config)?)),
             None => None,
         };
         for (name, value) in sources.variables.iter().filter(|(_, value)| !value.is_empty()) {
@@ -47,17 +62,38 @@ impl Config {
             }
         }
         config.check()?;
-        if let Some((path, table)) = validation {
-            let invalid = |rule| ConfigError::Invalid {
-                setting: validation::settings::KEY,
-                origin: Origin::File(path.clone()),
-                rule,
-            };
-            let inherited =
-                validation::settings::Inherited { tenant: only_tenant(&config.tokens), github_api: &config.github.api };
-            validation::settings::apply(&table, &inherited, &mut config.validation).map_err(invalid)?;
+        if let Some((path, deferred)) = deferred {
+            config.apply_deferred(path, &deferred)?;
         }
+        let locations = &config.validation.repository_locations;
+        let entries = repositories::settings::of_locations(locations, config.tenant_of_repositories().as_ref());
+        let invalid = |rule| ConfigError::Invalid { setting: REPOSITORY, origin: sources.origin_of(REPOSITORY), rule };
+        config.validation.repositories.extend(entries.map_err(invalid)?);
         Ok(config)
+    }
+
+    fn apply_deferred(&mut self, path: &Path, deferred: &file::Deferred) -> Result<(), ConfigError> {
+        let invalid = |setting, rule| ConfigError::Invalid { setting, origin: Origin::File(path.to_path_buf()), rule };
+        if let Some(table) = &deferred.validation {
+            let inherited =
+                validation::settings::Inherited { tenant: only_tenant(&self.tokens), github_api: &self.github.api };
+            validation::settings::apply(table, &inherited, &mut self.validation)
+                .map_err(|rule| invalid(validation::settings::KEY, rule))?;
+        }
+        if let Some(list) = &deferred.repositories {
+            let entries = repositories::settings::of_tables(list, self.tenant_of_repositories().as_ref());
+            self.validation.repositories = entries.map_err(|rule| invalid(repositories::settings::KEY, rule))?;
+        }
+        Ok(())
+    }
+
+    /// The tenant of a repository that names none: the only one with API tokens, or the anonymous one if there are no tokens.
+    fn tenant_of_repositories(&self) -> Option<TenantId> {
+        if self.tokens.is_empty() {
+            self.tenant_of(&self.anon_read).or_else(|| self.tenant_of(&self.anon_projections))
+        } else {
+            only_tenant(&self.tokens).cloned()
+        }
     }
 
     pub(super) fn defaults() -> Self {

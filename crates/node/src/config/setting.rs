@@ -10,6 +10,9 @@ pub(crate) const TOKENS: &str = "tokens";
 /// The key of the seeds, which may be given one by one.
 pub(crate) const SEED: &str = "seed";
 
+/// The key of the repositories in their short form, which may be given one by one.
+pub(crate) const REPOSITORY: &str = "repository";
+
 /// The most peers that `seed` can name.
 pub const SEEDS_MAX: usize = 64;
 
@@ -51,7 +54,7 @@ impl Setting {
     /// Whether it may be given several times, each for one more.
     #[must_use]
     pub fn is_list(&self) -> bool {
-        self.key == SEED
+        [SEED, REPOSITORY].contains(&self.key)
     }
 
     pub(super) fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {

@@ -8,7 +8,7 @@ mod storage;
 
 use super::setting::Setting;
 use crate::forges::github;
-use crate::{cluster, packages};
+use crate::{cluster, packages, repositories};
 
 /// Settings about one subject.
 #[derive(Debug, Clone, Copy)]
@@ -27,6 +27,7 @@ pub const SETTING_GROUPS: &[SettingGroup] = &[
     SettingGroup { heading: "API tokens and access", settings: access::SETTINGS },
     SettingGroup { heading: "Cluster", settings: cluster::settings::SETTINGS },
     SettingGroup { heading: "Packages", settings: packages::settings::SETTINGS },
+    SettingGroup { heading: "Repositories", settings: repositories::settings::SETTINGS },
     SettingGroup { heading: "GitHub", settings: github::settings::SETTINGS },
     SettingGroup { heading: "Limits and quotas", settings: limits::SETTINGS },
     SettingGroup { heading: "Shutdown and log", settings: process::SETTINGS },

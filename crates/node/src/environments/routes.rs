@@ -4,10 +4,11 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
+use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::environments::{
     Command, Deployment, Environment, EnvironmentName, EnvironmentUrl, Event, Target,
 };
-use plimsoll_domain::ledger::packages::{PackageId, Subject};
+use plimsoll_domain::ledger::packages::PackageId;
 use plimsoll_domain::ledger::{Digest, Epochs, EventBody, Refusal, Rows as _, Sequence, epochs};
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::LedgerError;
@@ -16,8 +17,9 @@ use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::reported_commit::ReportedCommit;
 use crate::app::App;
-use crate::http::documented_problems::{OfEnvironmentWrite, OfTaggedRead};
+use crate::http::documented_problems::{OfDeployment, OfEnvironmentWrite, OfTaggedRead};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, expected_version, parameters};
 use crate::http::ledger::{Writing, entity_tag, to_json};
@@ -110,6 +112,9 @@ async fn list_deployments(
 ///
 /// Without `If-Match`, this replaces what ran before, or creates the environment. The same report again changes nothing. The package, and
 /// the two before it, do not expire.
+///
+/// A tag is looked up in the repository itself, and the commit that it has now is stored. A repeated request with the same
+/// `Idempotency-Key` gets the first response, also if the tag has moved since.
 #[utoipa::path(
     put,
     path = "/environments/{name}",
@@ -123,10 +128,11 @@ async fn list_deployments(
         (status = 200, description = "The environment.", body = v1::Environment, headers(
             ("ETag" = String, description = "The version, in double quotes."),
         )),
-        OfEnvironmentWrite,
+        OfDeployment,
     ),
 )]
 async fn put_environment(
+    app: App,
     mut writing: Writing,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
@@ -137,7 +143,16 @@ async fn put_environment(
     let put: v1::PutEnvironment = writing.receive_json(&head, body).await?;
     check_new_name(&writing, &name)?;
     let url = put.url.as_deref().map(url).transpose()?;
-    let by = writing.submit(Command::Deploy { name, target: target(&writing, put).await?, url, expected }).await?;
+    let reported = put.commit.clone();
+    let deploy = |target| Command::Deploy { name: name.clone(), target, url: url.clone(), expected: expected.clone() };
+    let by = match (writing.try_to_submit(deploy(target(&app, &writing, put).await?)).await, reported) {
+        // The same text may have meant another commit the first time: tags move, and nodes fetch them at different times.
+        (Err(SubmitError::Refused(Refusal::KeyReused)), Some(text)) => {
+            let first = ReportedCommit::parse(&app.repositories, &writing, &text)?.first_subject(&writing).await?;
+            writing.submit(deploy(Target::Commit(first.ok_or(Refusal::KeyReused)?))).await?
+        }
+        (outcome, _) => outcome.map_err(|error| writing.api_error(error))?,
+    };
     let environment = deployed_by(&writing, by)?;
     let epochs = epochs(&writing.ledger.ledger().tenant(&writing.tenant))?;
     let tag = entity_tag(environment.current.version_in(&epochs));
@@ -188,7 +203,7 @@ fn url(text: &str) -> Result<EnvironmentUrl, ApiError> {
     EnvironmentUrl::parse(text).map_err(|rule| invalid("url", rule))
 }
 
-async fn target(writing: &Writing, put: v1::PutEnvironment) -> Result<Target, ApiError> {
+async fn target(app: &App, writing: &Writing, put: v1::PutEnvironment) -> Result<Target, ApiError> {
     match (put.package_id, put.manifest_digest, put.commit) {
         (Some(id), None, None) => Ok(Target::Package(id.parse().map_err(|rule| invalid("package_id", rule))?)),
         (None, Some(digest), None) => {
@@ -203,10 +218,7 @@ async fn target(writing: &Writing, put: v1::PutEnvironment) -> Result<Target, Ap
             {
                 return Ok(Target::Package(id));
             }
-            let rule = "must be 7 or more hex digits of a commit, alone or as in acme/web@4f1c2e9";
-            let commit = Subject::parse(commit.trim()).map_err(|rule| invalid("commit", rule))?;
-            CommitRef::parse(commit.as_str()).ok_or_else(|| invalid("commit", rule))?;
-            Ok(Target::Commit(commit))
+            Ok(Target::Commit(ReportedCommit::parse(&app.repositories, writing, &commit)?.subject(writing).await?))
         }
         _ => Err(ApiError::new(Kind::InvalidField, "give exactly one of package_id, manifest_digest and commit")),
     }

@@ -80,6 +80,8 @@ problems! {
         NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
     OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
         KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+    OfDeployment: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable;
     OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
     OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
     OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;

@@ -11,6 +11,7 @@
 use std::any::Any;
 use std::convert::Infallible;
 use std::future::Future;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -123,13 +124,16 @@ impl Api {
         B: http_body::Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<axum::BoxError>,
     {
+        let is_foreign = self.observer.app.requests.is_loopback_only.load(Ordering::Relaxed) && is_foreign(&request);
         let named = (self.shortcuts.resolve_alias)(request.uri());
         if let Ok(Some(uri)) = &named {
             request.uri_mut().clone_from(uri);
         }
         let context = RequestContext::of(&request, &self.observer);
         let (request, leftover) = unread_body::watch(request);
-        let answer = if is_too_long(&request) {
+        let answer = if is_foreign {
+            Answer::Refused(foreign_host())
+        } else if is_too_long(&request) {
             Answer::Refused(uri_too_long())
         } else if let Err(error) = named {
             Answer::Refused(error.into_response())
@@ -291,6 +295,28 @@ fn uri_too_long() -> Response {
     ApiError::new(Kind::UriTooLong, format!("the path and the query exceed {URI_BYTES_MAX} bytes")).into_response()
 }
 
+/// Whether a request names a host that is not loopback, in a header or in its URI. A browser always names one.
+fn is_foreign<B>(request: &Request<B>) -> bool {
+    let in_headers = request.headers().get_all(header::HOST).iter().map(|host| host.to_str().unwrap_or_default());
+    !in_headers.chain(request.uri().authority().map(http::uri::Authority::as_str)).all(is_loopback)
+}
+
+/// Takes a host, with or without a port.
+fn is_loopback(authority: &str) -> bool {
+    let with_port = authority.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
+    let host = with_port.map_or(authority, |(host, _)| host);
+    if let Some(address) = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        return address.parse::<Ipv6Addr>().is_ok_and(|address| address.to_canonical().is_loopback());
+    }
+    let last_label = host.strip_suffix('.').unwrap_or(host).rsplit('.').next().unwrap_or_default();
+    last_label.eq_ignore_ascii_case("localhost") || host.parse::<Ipv4Addr>().is_ok_and(|address| address.is_loopback())
+}
+
+fn foreign_host() -> Response {
+    let detail = "this node serves its own machine only: the host of a request must be localhost or a loopback address";
+    ApiError::new(Kind::Forbidden, detail).into_response()
+}
+
 /// Answers where no route is.
 pub(crate) async fn no_such_route(uri: Uri) -> ApiError {
     ApiError::new(Kind::NoSuchRoute, format!("there is no {} here", uri.path()))
@@ -299,4 +325,26 @@ pub(crate) async fn no_such_route(uri: Uri) -> ApiError {
 /// Answers where a route takes other methods; the router adds which.
 pub(crate) async fn method_not_allowed(method: Method) -> ApiError {
     ApiError::new(Kind::MethodNotAllowed, format!("the route does not take {method}; see the header allow"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_localhost_and_loopback_addresses_are_loopback_hosts() {
+        for host in ["localhost", "LocalHost.:7171", "a.b.localhost:1", "127.8.9.10", "[::1]", "[::1]:7171"] {
+            assert!(is_loopback(host), "{host}");
+        }
+        for host in ["", "a.example", "localhost.example", "notlocalhost", "127.0.0.1.example", "0.0.0.0:1", "[::]:1"] {
+            assert!(!is_loopback(host), "{host}");
+        }
+    }
+
+    #[test]
+    fn both_the_header_and_the_uri_must_be_loopback() {
+        let is_refused = |uri, host| is_foreign(&Request::get(uri).header(header::HOST, host).body(()).unwrap());
+        assert!(!is_refused("/", "localhost") && !is_refused("http://127.0.0.1:1/", "localhost"));
+        assert!(is_refused("http://localhost/", "a.example") && is_refused("http://a.example/", "localhost"));
+    }
 }

@@ -26,6 +26,7 @@ pub(crate) enum List {
     Packages,
     Projections,
     Queues,
+    Repositories,
     Requests,
     Revisions,
 }
@@ -44,6 +45,7 @@ impl List {
             Self::History => 'h',
             Self::Projections => 'p',
             Self::Queues => 'q',
+            Self::Repositories => 'g',
             Self::Requests => 'v',
             Self::Revisions => 'r',
         }

@@ -5,6 +5,7 @@ use plimsoll_cluster::blobs::BlobStore;
 use super::Metrics;
 use crate::app::App;
 use crate::backup::last_backup;
+use crate::repositories;
 
 pub(crate) async fn render(app: &App) -> String {
     let mut text =
@@ -18,5 +19,6 @@ pub(crate) async fn render(app: &App) -> String {
         last_backup::read(&app.projections).map(|time| (app.wall_clock)().since(time)),
     );
     app.metrics.render_validation(&mut text, &app.queues).await;
+    repositories::metrics::render(&app.repositories, &mut text);
     text
 }

@@ -26,6 +26,8 @@ use crate::forges::github::records::LocalLedger;
 use crate::packages::PackageOptions;
 use crate::packages::expiry::{self, GracePeriod};
 use crate::platform::ObjectStore;
+use crate::repositories::all::Repositories;
+use crate::repositories::fetching;
 use crate::validation::queues::Queues;
 use crate::validation::{ValidationSetup, leader};
 use crate::whereabouts::lookup::Indexes;
@@ -131,6 +133,20 @@ pub(crate) fn start_validation(
     background.spawn(queues.clone().follow(ledger.clone()));
     background.spawn(leader::run(queues.clone(), ledger.clone(), setup.webhooks.clone()));
     queues
+}
+
+/// Starts to fetch the repositories. That needs no ledger.
+pub(crate) fn start_repositories(
+    background: &mut Background,
+    setup: &ValidationSetup,
+    queues: &Queues,
+    wall_clock: &WallClock,
+) -> Repositories {
+    let repositories = Repositories::new(&setup.repositories, queues);
+    for task in fetching::tasks(&repositories, wall_clock) {
+        background.spawn(task);
+    }
+    repositories
 }
 
 /// Starts the index of artifacts, the only one that is kept up to date in the background.

@@ -7,6 +7,7 @@ use plimsoll_cluster::net::Listener;
 
 use super::leader::webhooks::Webhook;
 use super::setup::QueueSetup;
+use crate::repositories::RepositorySetup;
 
 /// Post-merge validation at one node. All nodes of a cluster need the same queues.
 #[derive(Default)]
@@ -14,6 +15,8 @@ use super::setup::QueueSetup;
 pub struct ValidationSetup {
     /// The queues.
     pub queues: Vec<QueueSetup>,
+    /// The repositories to follow. A queue that belongs to none of them has only its own line as history.
+    pub repositories: Vec<RepositorySetup>,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,
@@ -24,6 +27,7 @@ impl fmt::Debug for ValidationSetup {
         formatter
             .debug_struct("ValidationSetup")
             .field("queues", &self.queues)
+            .field("repositories", &self.repositories)
             .field("webhooks", &self.webhooks)
             .finish_non_exhaustive()
     }

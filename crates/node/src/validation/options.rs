@@ -1,11 +1,11 @@
 //! Validation as the configuration describes it: with URLs and paths, where `setup` has repositories and runners.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 
 use super::leader::webhooks::WebhookOptions;
 use super::runners::github_actions::ActionsOptions;
 use super::setup::QueueSettings;
+use crate::repositories::options::{GitOptions, RepositoryOptions};
 
 /// The settings of post-merge validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,6 +15,10 @@ pub struct ValidationOptions {
     pub grpc_listen: Option<SocketAddr>,
     pub(crate) queues: Vec<QueueOptions>,
     pub(crate) webhooks: Vec<WebhookOptions>,
+    /// The setting `repository`, as it was given.
+    pub(crate) repository_locations: Vec<String>,
+    /// `[[repositories]]`, then an entry for each of `repository_locations`.
+    pub(crate) repositories: Vec<RepositoryOptions>,
 }
 
 /// One of `[[validation.queues]]`.
@@ -23,14 +27,6 @@ pub(crate) struct QueueOptions {
     pub(crate) settings: QueueSettings,
     pub(crate) git: GitOptions,
     pub(crate) runner: RunnerOptions,
-}
-
-/// The access to a repository. Queues with equal options share a mirror.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct GitOptions {
-    /// A URL without a password, or a path.
-    pub(crate) location: String,
-    pub(crate) token_file: Option<PathBuf>,
 }
 
 /// The runner of a queue.

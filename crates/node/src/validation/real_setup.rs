@@ -11,7 +11,7 @@ use plimsoll_scm::{Git, Repository};
 
 use super::leader::webhooks::{Webhook, WebhookOptions};
 use super::node_setup::ValidationSetup;
-use super::options::{GitOptions, QueueOptions, RunnerOptions};
+use super::options::{QueueOptions, RunnerOptions};
 use super::runner::Runner;
 use super::runners::fake::FakeRunner;
 use super::runners::github_actions::GithubActions;
@@ -21,21 +21,33 @@ use crate::config::Config;
 use crate::error::StartError;
 use crate::forges::github::Secret;
 use crate::platform::{listen, system_time};
+use crate::repositories::options::GitOptions;
+use crate::repositories::real_setup::repositories;
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";
 
 impl ValidationSetup {
-    /// The queues, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its forge is down.
+    /// The queues, repositories, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its
+    /// forge is down.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = &config.validation;
-        let mut shared = Shared { mirrors: config.data_dir.join(MIRRORS), ..Shared::default() };
+        let mirrors = config.data_dir.join(MIRRORS);
+        let mut shared = Shared { mirrors: mirrors.clone(), ..Shared::default() };
         if restore_marks::is_drill(&config.data_dir) {
             return Ok(Self {
                 queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
+                repositories: repositories(options, None).await,
                 webhooks: Vec::new(),
                 grpc: None,
             });
+        }
+        for (position, entry) in (1..).zip(&options.repositories) {
+            if let Some(path) = &entry.git.token_file {
+                let name =
+                    entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
+                check_secret_file(format!("repository {name}: git_token_file"), path)?;
+            }
         }
         let grpc = match options.grpc_listen {
             Some(address) => Some(listen(address).await?),
@@ -43,6 +55,7 @@ impl ValidationSetup {
         };
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
+            repositories: repositories(options, Some(&mirrors)).await,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             grpc,
         })
@@ -136,6 +149,7 @@ mod tests {
         let runner = "runner = { github_actions = 'a/b', workflow = 'c.yml', token_file = 'hush' }";
         for (validation, setting) in [
             ("queues = [{ name = 'a', git = 'x', git_token_file = 'hush' }]", "queue \"a\": git_token_file"),
+            ("[[repositories]]\ngit = 'x'\ngit_token_file = 'hush'", "repository 1: git_token_file"),
             (&format!("queues = [{{ name = 'a', git = 'x', {runner} }}]"), "queue \"a\": runner: token_file"),
             (
                 "webhooks = [{ name = 'a', url = 'https://a.example', secret_file = 'hush' }]",

@@ -1,7 +1,7 @@
 //! The table `validation` of the configuration file. It has no variables and no flags.
 
 mod conflicts;
-mod git_names;
+pub(crate) mod git_names;
 
 use std::time::Duration;
 
@@ -10,13 +10,14 @@ use plimsoll_domain::ledger::validation::{Label, QueueName, SLOTS_MAX};
 use toml::Value;
 
 use super::leader::webhooks::WebhookOptions;
-use super::options::{GitOptions, QueueOptions, RunnerOptions};
+use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
 use super::{QueueSettings, ValidationOptions};
-use crate::config::fields::Fields;
+use crate::config::fields::{Fields, each};
 use crate::config::rules::path;
 use crate::forges::github::ApiAddress;
 use crate::http::remote_server::Url;
+use crate::repositories::options::GitOptions;
 
 /// The key of the table.
 pub(crate) const KEY: &str = "validation";
@@ -27,7 +28,7 @@ const QUEUES_MAX: usize = 10_000;
 /// Each webhook has a task and a cursor for each of its queues.
 const WEBHOOKS_MAX: usize = 64;
 
-const DAY_S: u32 = 86_400;
+pub(crate) const DAY_S: u32 = 86_400;
 
 const QUEUE_KEYS: &[&str] = &[
     "name",
@@ -58,21 +59,6 @@ pub(crate) fn apply(table: &Value, inherited: &Inherited<'_>, options: &mut Vali
     options.queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
     options.webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
     conflicts::check(&options.queues, &options.webhooks)
-}
-
-/// Reads a list of tables. An error has the name of its table, or else its position.
-fn each<Parsed>(
-    noun: &str,
-    tables: &[Value],
-    parse: impl Fn(&Value) -> Result<Parsed, String>,
-) -> Result<Vec<Parsed>, String> {
-    let parsed = (1..).zip(tables).map(|(position, table)| {
-        parse(table).map_err(|rule| match table.get("name").and_then(Value::as_str) {
-            Some(name) => format!("{noun} {name:?}: {rule}"),
-            None => format!("{noun} {position}: {rule}"),
-        })
-    });
-    parsed.collect()
 }
 
 fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, String> {

@@ -1,13 +1,15 @@
 //! Connects what was asked for with its pull request and its commit.
 
+use plimsoll_domain::history::{Number, Sign};
 use plimsoll_domain::ledger::directives::{MergeCommit, PullRequest};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, mentions};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
 use plimsoll_store::ledger::LedgerError;
 
 use super::lookup::Lookup;
-use super::search;
+use super::package_index::Source;
+use crate::repositories::followed::Followed;
 
 /// The change that an answer is about.
 #[derive(Debug, Default)]
@@ -17,8 +19,7 @@ pub(super) struct Change {
     pub(super) record: Option<PullRequest>,
     /// The reported merge of that pull request.
     pub(super) merge: Option<MergeCommit>,
-    /// The commit that was asked for, by itself or by its package. Then only this commit counts: a script that waits for it must not be told
-    /// about another merge of the same pull request.
+    /// The commit that was asked for, by itself or by its package. Then that commit is followed, and not the whole pull request.
     pub(super) asked_commit: Option<CommitRef>,
     /// The package that was asked for.
     pub(super) package: Option<Package>,
@@ -46,12 +47,23 @@ impl Change {
     }
 
     pub(super) async fn of_package(lookup: &Lookup<'_>, package: &Package) -> Result<Self, LedgerError> {
-        let change = match CommitRef::at_end_of(package.subject.as_str()) {
-            Some(built) => {
-                let whole =
-                    only(search::commits(lookup, &built)?).map(|id| CommitRef::new(built.repository.clone(), &id));
-                Self::of_commit(lookup, whole.unwrap_or(built)).await?
+        let built = match Source::of(package.subject.as_str()) {
+            Some(Source::Commit(built)) => {
+                Some(only(lookup.commits(&built, 2).await?).map_or(built.clone(), |id| built.completed(&id)))
             }
+            Some(Source::Tag(TagRef { repository, tag })) => match lookup.named(&repository) {
+                Some(followed) => lookup
+                    .view(followed)
+                    .await?
+                    .history
+                    .tagged(&tag)
+                    .map(|id| CommitRef::new(followed.name.clone(), &id)),
+                None => None,
+            },
+            None => None,
+        };
+        let change = match built {
+            Some(built) => Self::of_commit(lookup, built).await?,
             None => Self::default(),
         };
         Ok(Self { package: Some(package.clone()), ..change })
@@ -68,39 +80,56 @@ impl Change {
         Some(&self.pull_request.as_ref()?.name.as_ref()?.repository)
     }
 
-    /// Whether its pull request is known to be in this repository.
-    pub(super) fn is_of(&self, repository: Option<&RepositoryName>) -> bool {
-        repository.is_some() && repository == self.repository()
+    /// That repository, if it is followed.
+    pub(super) fn followed<'a>(&self, lookup: &Lookup<'a>) -> Option<&'a Followed> {
+        Some(lookup.named(self.repository()?)?)
     }
 
-    /// The pull request that has brought a commit onto a branch: by a report, or else by a title.
+    /// The innermost pull request that has brought a commit in: by a report, or else by a message.
     async fn that_merged(lookup: &Lookup<'_>, asked: &CommitRef, commit: &CommitId) -> Result<Self, LedgerError> {
-        let mut merged_by = None;
-        for (queue, repository) in lookup.queues().into_iter().filter(|(_, one)| asked.may_be_in(one.as_ref())) {
-            let on_line = queue.read(|state| state.location(commit)?.map_or(Ok(None), |at| state.commit(at.position)));
-            if let Some(on_line) = on_line.await? {
-                merged_by = Some((on_line, repository));
-                break;
-            }
+        if let Some(reported) = reported_with(lookup, asked, commit)? {
+            return Self::of_pull_request(lookup, reported);
         }
-        for id in [Some(commit), merged_by.as_ref().map(|(on_line, _)| &on_line.id)].into_iter().flatten() {
-            for reported in lookup.ledger().merged_by(lookup.tenant, id.as_str()) {
-                let pull_request = PullRequestId::at(reported?.1);
-                if asked.may_be_in(pull_request.name.as_ref().map(|name| &name.repository)) {
-                    return Self::of_pull_request(lookup, pull_request);
+        for repository in lookup.that_may_have(asked) {
+            let history = lookup.view(repository).await?.history;
+            for merge in history.find(commit.as_str()).into_iter().flat_map(|found| history.with_merges(found)) {
+                let named = || {
+                    let Number { value, sign } = history.merged_with(merge)?;
+                    let name = PullRequestName { repository: repository.name.clone()?, number: value.into() };
+                    Some(PullRequestId::named(name, sign == Sign::Bang))
+                };
+                if let Some(id) = reported_with(lookup, asked, &history.id(merge))?.or_else(named) {
+                    let change = Self::of_pull_request(lookup, id.clone())?;
+                    let is_issue =
+                        !id.is_at_gitlab() && change.pull_request.as_ref().is_some_and(PullRequestId::is_at_gitlab);
+                    if !is_issue {
+                        return Ok(change);
+                    }
                 }
             }
         }
-        let Some((on_line, Some(repository))) = merged_by else { return Ok(Self::default()) };
-        let Some(mention) = mentions(on_line.title.as_str()).next() else { return Ok(Self::default()) };
-        let name = PullRequestName { repository, number: mention.number };
-        let change = Self::of_pull_request(lookup, PullRequestId::named(name, mention.is_merge_request))?;
-        Ok(if change.pull_request.as_ref().is_some_and(|id| id.is_meant_by(mention)) {
-            change
-        } else {
-            Self::default()
-        })
+        Ok(Self::default())
     }
+}
+
+/// The number as a message would have it.
+pub(super) fn number_of(id: &PullRequestId) -> Option<Number> {
+    let value = id.name.as_ref()?.number.try_into().ok()?;
+    Some(Number { value, sign: if id.is_at_gitlab() { Sign::Bang } else { Sign::Bare } })
+}
+
+fn reported_with(
+    lookup: &Lookup<'_>,
+    asked: &CommitRef,
+    merge: &CommitId,
+) -> Result<Option<PullRequestId>, LedgerError> {
+    for reported in lookup.ledger().merged_by(lookup.tenant, merge.as_str()) {
+        let pull_request = PullRequestId::at(reported?.1);
+        if asked.may_be_in(pull_request.name.as_ref().map(|name| &name.repository)) {
+            return Ok(Some(pull_request));
+        }
+    }
+    Ok(None)
 }
 
 fn only<Item>(items: impl IntoIterator<Item = Item>) -> Option<Item> {

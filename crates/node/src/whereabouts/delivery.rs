@@ -1,19 +1,22 @@
 //! The steps after the merge: which packages contain a change, and where it runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use plimsoll_domain::history::{Finding, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Deployment, Environment};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
-use super::branches::Landing;
 use super::change::Change;
 use super::lookup::Lookup;
+use super::package_index::Source;
 use super::report::{Need, Report};
+use super::trail::{Trail, miss_if_newer};
 
 /// The most packages that are shown: of each name the first that contains the change.
 const PACKAGES_MAX: usize = 100;
@@ -24,59 +27,72 @@ const DEPLOYMENTS_MAX: usize = 30;
 /// Other tasks run after this many environments.
 const ENVIRONMENT_PAGE: usize = 100;
 
-/// Whether the commit of a build has the change. Of the answers of several branches, the first in this order counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Containment {
-    Contains,
-    Reverted,
-    /// It is this many commits older.
-    Behind(u64),
-    /// It is of the same repository, and on none of the branches that have the change.
-    Unknown,
+/// What is known of the commit of a build.
+#[derive(Clone, Copy)]
+enum Built<'a, 'b> {
+    Known(&'b Trail<'a>, Vertex, Finding),
+    /// It is the very commit or package that was asked for, and in no history.
+    Same,
+    /// It is of the change's repository, whose history lacks it.
+    Unknown(&'b Trail<'a>),
 }
 
-/// A change with the branches that it is on.
-struct Delivery<'a> {
-    lookup: &'a Lookup<'a>,
+/// A change with the repositories that have it.
+struct Delivery<'a, 'b> {
+    lookup: &'b Lookup<'a>,
     commit: Option<CommitRef>,
-    package: Option<&'a Package>,
-    landings: &'a [Landing],
+    package: Option<&'b Package>,
+    trails: &'b [Trail<'a>],
 }
 
-pub(super) async fn add_steps(
-    lookup: &Lookup<'_>,
+pub(super) async fn add_steps<'a>(
+    lookup: &Lookup<'a>,
     change: &Change,
-    landings: &[Landing],
+    trails: &[Trail<'a>],
     report: &mut Report,
 ) -> Result<(), LedgerError> {
-    let delivery = Delivery { lookup, commit: change.commit(), package: change.package.as_ref(), landings };
-    if delivery.commit.is_none() && delivery.package.is_none() && landings.is_empty() {
+    let delivery = Delivery { lookup, commit: change.commit(), package: change.package.as_ref(), trails };
+    if delivery.commit.is_none() && delivery.package.is_none() && trails.is_empty() {
         return Ok(());
     }
-    let lacks_package = delivery.add_packages(report).await?;
-    let runs_somewhere = delivery.add_environments(report).await?;
-    if lacks_package && !runs_somewhere {
+    if delivery.add_packages(report).await? {
         report.wait_for(Need::Package, None, "no package of its repository contains it yet");
     }
-    Ok(())
+    delivery.add_environments(report).await
 }
 
-impl Delivery<'_> {
+impl Built<'_, '_> {
+    fn has_change(self) -> bool {
+        match self {
+            Self::Known(.., finding) => finding.presence == Presence::Present,
+            Self::Same => true,
+            Self::Unknown(_) => false,
+        }
+    }
+}
+
+impl<'a, 'b> Delivery<'a, 'b> {
     /// `None` if the build is not known to be of the change's repository.
-    fn containment(&self, built: &CommitRef) -> Option<Containment> {
-        let on_branch = |landing: &Landing| {
-            let Landing { repository, line, presence, .. } = landing;
-            let Some(at) = built.may_be_in(repository.as_ref()).then(|| line.find(built.digits()))? else {
-                return (repository.is_some() && built.repository == *repository).then_some(Containment::Unknown);
-            };
-            Some(match presence.first().position.number().checked_sub(at.position.number()) {
-                _ if presence.is_at(at.position) => Containment::Contains,
-                Some(commits) => Containment::Behind(commits),
-                None => Containment::Reverted,
-            })
+    fn built_from(&self, source: &Source) -> Option<Built<'a, 'b>> {
+        let named = |name: &RepositoryName| self.lookup.named(name);
+        let repository = match source {
+            Source::Commit(commit) => commit.named().and_then(named),
+            Source::Tag(tag) => Some(named(&tag.repository)?),
         };
-        let is_the_change = self.commit.as_ref().is_some_and(|commit| commit.is_same(built));
-        is_the_change.then_some(Containment::Contains).or_else(|| self.landings.iter().filter_map(on_branch).min())
+        let is_its = |trail: &&Trail<'_>| repository.is_some_and(|named| Arc::ptr_eq(named, trail.repository));
+        let known = self.trails.iter().find_map(|trail| {
+            let history = &trail.history;
+            let commit = match source {
+                Source::Commit(commit) if is_its(&trail) || commit.may_be_in(trail.repository.name.as_ref()) => {
+                    history.find(commit.digits())?
+                }
+                Source::Tag(tag) if is_its(&trail) => history.find(history.tagged(&tag.tag)?.as_str())?,
+                _ => return None,
+            };
+            (!history.is_stub(commit)).then(|| Built::Known(trail, commit, trail.reach.at(commit)))
+        });
+        let is_same = matches!((source, &self.commit), (Source::Commit(built), Some(own)) if own.is_same(built));
+        known.or(is_same.then_some(Built::Same)).or_else(|| self.trails.iter().find(is_its).map(Built::Unknown))
     }
 
     /// Returns whether the repository has packages, and none of them has the change.
@@ -85,9 +101,9 @@ impl Delivery<'_> {
         let mut first_by_name = BTreeMap::new();
         let mut has_packages = false;
         for build in indexes.packages.read(consensus, tenant).await?.iter() {
-            let containment = self.containment(&build.commit);
-            has_packages |= containment.is_some();
-            if containment == Some(Containment::Contains) {
+            let built = self.built_from(&build.source);
+            has_packages |= built.is_some();
+            if built.is_some_and(Built::has_change) {
                 let first = first_by_name.entry(build.name.clone()).or_insert((build.created_by, build.id));
                 *first = (build.created_by, build.id).min(*first);
             }
@@ -103,76 +119,77 @@ impl Delivery<'_> {
         Ok(has_packages && shown.is_empty())
     }
 
-    /// Returns whether the change runs in any of them.
-    async fn add_environments(&self, report: &mut Report) -> Result<bool, LedgerError> {
+    async fn add_environments(&self, report: &mut Report) -> Result<(), LedgerError> {
         let mut after = None;
-        let mut runs_somewhere = false;
         loop {
             let mut page = self.lookup.ledger().environments(self.lookup.tenant, after.as_ref(), ENVIRONMENT_PAGE)?;
             for environment in &page {
-                if let Some(containment) = self.of_deployment(&environment.current) {
-                    runs_somewhere |= containment == Containment::Contains;
-                    self.add_environment(environment, containment, report)?;
+                if let Some(built) = self.of_deployment(&environment.current) {
+                    self.add_environment(environment, built, report)?;
                     // Its history may have been read.
                     yield_now().await;
                 }
             }
             if page.len() < ENVIRONMENT_PAGE {
-                return Ok(runs_somewhere);
+                return Ok(());
             }
             after = page.pop().map(|last| last.name);
             yield_now().await;
         }
     }
 
-    fn of_deployment(&self, deployment: &Deployment) -> Option<Containment> {
+    fn of_deployment(&self, deployment: &Deployment) -> Option<Built<'a, 'b>> {
+        let built = Source::of(deployment.subject.as_str()).and_then(|source| self.built_from(&source));
         let asked = self.package.and_then(|asked| Some(asked.finalized.as_ref()?.manifest_digest));
-        if deployment.package.as_ref().is_some_and(|running| Some(running.manifest_digest) == asked) {
-            return Some(Containment::Contains);
-        }
-        self.containment(&CommitRef::at_end_of(deployment.subject.as_str())?)
+        let is_asked = deployment.package.as_ref().is_some_and(|running| Some(running.manifest_digest) == asked);
+        if is_asked && !built.is_some_and(Built::has_change) { Some(Built::Same) } else { built }
     }
 
     fn add_environment(
         &self,
         environment: &Environment,
-        containment: Containment,
+        built: Built<'a, 'b>,
         report: &mut Report,
     ) -> Result<(), LedgerError> {
         let Environment { name, current, .. } = environment;
         let commit = CommitRef::at_end_of(current.subject.as_str());
-        let runs = format!("it runs {}", commit.as_ref().map_or(current.subject.as_str(), CommitRef::short));
-        let (state, need) = match containment {
-            Containment::Contains => (StepState::Running, None),
-            Containment::Behind(1) => (StepState::Behind, Some((Need::Environment, format!("{runs}, 1 commit older")))),
-            Containment::Behind(commits) => {
-                (StepState::Behind, Some((Need::Environment, format!("{runs}, {commits} commits older"))))
-            }
-            Containment::Reverted => {
-                (StepState::Reverted, Some((Need::Environment, format!("{runs}, which has the revert"))))
-            }
-            Containment::Unknown => {
-                let queues: Vec<&str> = self.landings.iter().map(|landing| landing.queue.as_str()).collect();
-                let reason = format!("{runs}, which is not a known commit of {}", queues.join(" or "));
-                (StepState::Unknown, Some((Need::AnotherEnvironment, reason)))
-            }
+        let (tag, behind) = match built {
+            Built::Known(trail, at, finding) => (trail.history.release_name(at), commits_behind(trail, at, finding)),
+            Built::Same | Built::Unknown(_) => (None, None),
         };
-        let (since, message) = match &need {
-            Some((need, reason)) => {
-                report.wait_for(*need, Some(name.as_str()), reason);
-                (None, format!("{name}: {reason}"))
+        let runs = tag.or(commit.as_ref().map(CommitRef::short)).unwrap_or(current.subject.as_str());
+        let (state, lack) = match (built, behind) {
+            _ if built.has_change() => (StepState::Running, None),
+            (Built::Known(trail, _, finding), _) if finding.presence == Presence::Reverted => {
+                let by = trail.evidence(finding).map_or_else(|| "reverted".to_owned(), |evidence| evidence.message);
+                (StepState::Reverted, Some((Need::Environment, format!("where it is {by}"))))
             }
-            None => (self.running_since(environment)?, name.to_string()),
+            (_, Some(1)) => (StepState::Behind, Some((Need::Environment, "1 commit older".to_owned()))),
+            (_, Some(commits)) => (StepState::Behind, Some((Need::Environment, format!("{commits} commits older")))),
+            (Built::Unknown(trail), _) => {
+                miss_if_newer(self.lookup, trail.repository, current.deployed_at);
+                (StepState::Unknown, Some((Need::AnotherEnvironment, "which no branch or tag has".to_owned())))
+            }
+            _ => (StepState::Behind, Some((Need::AnotherEnvironment, "which does not have it".to_owned()))),
         };
+        let reason = lack.as_ref().map(|(_, words)| format!("it runs {runs}, {words}"));
+        if let Some(((need, _), reason)) = lack.as_ref().zip(reason.as_ref()) {
+            report.wait_for(*need, Some(name.as_str()), reason);
+        }
+        let since = if reason.is_none() { self.running_since(environment)? } else { None };
+        let message = reason.as_deref().or(tag).map_or_else(|| name.to_string(), |detail| format!("{name}: {detail}"));
         let step = report.add(StepKind::Running, state, since, message);
-        step.name = Some(name.to_string());
-        step.url = current.url.clone().map(String::from);
-        step.reason = need.map(|(_, reason)| reason);
+        (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
+        (step.reason, step.tag, step.commits_behind) = (reason, tag.map(str::to_owned), behind);
         step.commit = commit.map(|commit| commit.digits().to_owned());
         let package =
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
         (step.package_id, step.manifest_digest) = package.unzip();
-        step.commits_behind = if let Containment::Behind(commits) = containment { Some(commits) } else { None };
+        match built {
+            Built::Known(trail, _, finding) if state == StepState::Reverted => step.evidence = trail.evidence(finding),
+            Built::Known(trail, _, finding) => trail.explain(step, finding),
+            Built::Same | Built::Unknown(_) => {}
+        }
         Ok(())
     }
 
@@ -184,7 +201,7 @@ impl Delivery<'_> {
             self.lookup.ledger().deployments(self.lookup.tenant, name, Some(current.sequence)).enumerate()
         {
             let earlier = earlier?;
-            if earlier.sequence < *created_by || self.of_deployment(&earlier) != Some(Containment::Contains) {
+            if earlier.sequence < *created_by || !self.of_deployment(&earlier).is_some_and(Built::has_change) {
                 break;
             }
             if count == DEPLOYMENTS_MAX {
@@ -194,6 +211,20 @@ impl Delivery<'_> {
         }
         Ok(Some(since))
     }
+}
+
+/// How far a commit is before the first one with the change, on the first-parent line of a queue or of the default branch, or on that of the
+/// change itself.
+fn commits_behind(Trail { history, heads, reach, .. }: &Trail<'_>, commit: Vertex, finding: Finding) -> Option<u64> {
+    if finding.presence != Presence::Absent {
+        return None;
+    }
+    let of_queues = heads.iter().flatten().filter_map(|head| history.find(head.as_str()));
+    let default = history.default_branch().and_then(|name| history.branches().get(name)).copied();
+    let first_turns = of_queues.chain(default).filter_map(|head| Some(reach.turns(head).first()?.0));
+    let turns: BTreeSet<Vertex> = first_turns.collect();
+    let distance = |turn: Vertex| history.distance(commit, turn);
+    turns.into_iter().filter_map(distance).min().or_else(|| distance(reach.origin))
 }
 
 fn add_package(package: &Package, report: &mut Report) {

@@ -1,102 +1,220 @@
-//! The steps on the branches: where a change was merged, and whether it is green there.
+//! The steps on branches and tags: where a change was merged, whether it is green there, and which releases have it.
 
+use plimsoll_domain::history::{Finding, Presence, Vertex, has_version, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
+use plimsoll_domain::ledger::validation::{LinePosition, QueueName};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
-use super::branches::{Branches, Landing, Validation};
 use super::change::Change;
 use super::lookup::Lookup;
 use super::report::{Need, Report};
+use super::trail::Trail;
+use super::verdict::{Validation, validation};
+use crate::validation::queue_handle::{LocalState, QueueHandle};
 
-/// Returns the branches that the change is on, or was.
+/// Of several branches that have a change, one with such a word in its name is shown.
+const WORDS_OF_RELEASE_BRANCHES: [&str; 5] = ["release", "stable", "maint", "develop", "lts"];
+
+/// A branch that has a change, or had it.
+struct Landing<'a> {
+    trail: &'a Trail<'a>,
+    branch: &'a str,
+    queue: Option<&'a QueueName>,
+    /// The commits at which the change has come and gone, in turn. There is at least one.
+    turns: Vec<(Vertex, Finding)>,
+    at_head: Finding,
+    /// `None` without a queue, while it is reverted, and until the queue has ingested it.
+    validation: Option<Validation>,
+}
+
 pub(super) async fn add_steps(
     lookup: &Lookup<'_>,
     change: &Change,
+    trails: &[Trail<'_>],
     report: &mut Report,
-) -> Result<Vec<Landing>, LedgerError> {
-    let branches = Branches::new(lookup, change);
-    let landings = branches.landings().await?;
+) -> Result<(), LedgerError> {
+    let mut landings = Vec::new();
+    for trail in trails {
+        report.title.get_or_insert_with(|| trail.history.title(trail.reach.origin).to_owned());
+        landings.extend(landings_of(trail).await?);
+    }
+    report.title.take_if(|title| title.is_empty());
     if landings.is_empty() {
-        add_pull_request(lookup, change, &branches.own_queues, report)?;
+        add_pull_request(lookup, change, trails.is_empty(), report)?;
     }
     add_merges(&landings, report);
     add_validations(&landings, report);
+    trails.iter().for_each(|trail| add_releases(trail, report));
+    Ok(())
+}
+
+/// The branches of the queues, and then the others that are shown.
+async fn landings_of<'a>(trail: &'a Trail<'a>) -> Result<Vec<Landing<'a>>, LedgerError> {
+    let Trail { repository, history, heads, .. } = trail;
+    let is_current = repository.status().error.is_none();
+    let mut landings = Vec::new();
+    for (queue, ingested) in repository.queues.iter().zip(heads) {
+        let branch = queue.settings.branch.as_str();
+        let ingested = ingested.as_ref().and_then(|head| history.find(head.as_str()));
+        let is_ahead = |fetched: &Vertex| ingested.is_none_or(|old| is_current && history.is_ancestor(old, *fetched));
+        let head = history.branches().get(branch).copied().filter(is_ahead).or(ingested);
+        if let Some(landing) = head.and_then(|head| Landing::on(trail, branch, head)) {
+            landings.push(landing.with_queue(queue, ingested).await?);
+        }
+    }
+    let settings = &repository.settings;
+    let own = settings.shows_default_branch.then(|| branch_with_original(trail)).flatten();
+    let is_shown = |branch: &str| {
+        (settings.shows_default_branch && [history.default_branch(), own].contains(&Some(branch)))
+            || settings.branches.iter().any(|pattern| matches_pattern(pattern, branch))
+    };
+    for (branch, head) in history.branches().iter().filter(|(branch, _)| is_shown(branch)) {
+        if repository.queues.iter().all(|queue| queue.settings.branch != *branch) {
+            landings.extend(Landing::on(trail, branch, *head));
+        }
+    }
     Ok(landings)
 }
 
-fn add_merges(landings: &[Landing], report: &mut Report) {
-    let is_reverted_everywhere = landings.iter().all(|landing| landing.presence.is_reverted());
-    for Landing { queue, presence, .. } in landings {
-        let (first, last) = (presence.first(), presence.last());
-        report.title.get_or_insert_with(|| first.title.to_string());
-        for (commit, has_it) in presence.turns() {
-            let state = if has_it { StepState::Merged } else { StepState::Reverted };
-            let step = report.add(
-                StepKind::Merged,
-                state,
-                Some(commit.committed_at),
-                format!("{} on {queue}", commit.id.short()),
-            );
-            step.name = Some(queue.to_string());
-            step.commit = Some(commit.id.to_string());
+/// The branch that a change was merged into, if the default branch lacks it. Branches that were forked from that one have longer names.
+fn branch_with_original<'a>(Trail { history, reach, .. }: &'a Trail<'_>) -> Option<&'a str> {
+    let has_it = |head: &Vertex| reach.at(*head).has_original;
+    if history.default_branch().and_then(|name| history.branches().get(name)).is_some_and(has_it) {
+        return None;
+    }
+    let is_of_release =
+        |name: &str| has_version(name) || WORDS_OF_RELEASE_BRANCHES.iter().any(|word| name.contains(word));
+    let branches = history.branches().iter().filter(|(_, head)| has_it(head)).map(|(name, _)| name.as_str());
+    branches.min_by_key(|name| (!is_of_release(name), name.len()))
+}
+
+impl<'a> Landing<'a> {
+    fn on(trail: &'a Trail<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
+        let (turns, at_head) = (trail.reach.turns(head), trail.reach.at(head));
+        (!turns.is_empty()).then_some(Self { trail, branch, queue: None, turns, at_head, validation: None })
+    }
+
+    async fn with_queue(mut self, queue: &'a QueueHandle, ingested: Option<Vertex>) -> Result<Self, LedgerError> {
+        self.queue = Some(&queue.settings.name);
+        if self.at_head.presence == Presence::Present {
+            let decide = |state: &LocalState<'_>| match self.position(state, ingested)? {
+                Some(from) => validation(queue, state, from),
+                None => Ok(None),
+            };
+            self.validation = queue.read(decide).await?;
         }
-        if is_reverted_everywhere {
-            report.wait_for(Need::Merge, None, &format!("{} reverted it on {queue}", last.id.short()));
+        Ok(self)
+    }
+
+    /// Where the change has last entered the queue's line.
+    fn position(&self, state: &LocalState<'_>, ingested: Option<Vertex>) -> Result<Option<LinePosition>, LedgerError> {
+        let (history, (turn, finding)) = (&self.trail.history, self.turns[self.turns.len() - 1]);
+        // After `git pull` and a push, the line still has commits that git now counts as merged.
+        let kept = finding.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
+        if let Some(position) = kept.or(state.location(&history.id(turn))?.map(|location| location.position)) {
+            return Ok(Some(position));
+        }
+        let is_older_than_line = ingested.is_some_and(|head| history.is_ancestor(turn, head));
+        Ok(state.queue()?.and_then(|queue| queue.line).filter(|_| is_older_than_line).map(|line| line.first))
+    }
+
+    fn name(&self) -> &str {
+        self.queue.map_or(self.branch, QueueName::as_str)
+    }
+}
+
+fn add_merges(landings: &[Landing<'_>], report: &mut Report) {
+    let is_reverted_everywhere = landings.iter().all(|landing| landing.at_head.presence != Presence::Present);
+    for landing @ Landing { trail, branch, turns, at_head, .. } in landings {
+        let name = landing.name();
+        for (place, &(commit, finding)) in (1..).zip(turns) {
+            let (id, at) = (trail.history.id(commit), trail.history.committed_at(commit));
+            let state = if finding.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
+            let step = report.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
+            (step.name, step.branch) = (Some(name.to_owned()), Some((*branch).to_owned()));
+            step.commit = Some(id.to_string());
+            let is_last = place == turns.len();
+            trail.explain(step, Finding { doubt: at_head.doubt.filter(|_| is_last), ..finding });
+            if is_last && is_reverted_everywhere {
+                report.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
+            }
         }
     }
 }
 
-fn add_validations(landings: &[Landing], report: &mut Report) {
-    let validations = || landings.iter().filter_map(|landing| Some((&landing.queue, landing.validation.as_ref()?)));
-    let is_green_somewhere = validations().any(|(_, validation)| validation.state == StepState::Green);
-    for (queue, Validation { state, since, commit, request, explanation }) in validations() {
-        let step = report.add(StepKind::Validated, *state, *since, format!("{} on {queue}", commit.short()));
+fn add_validations(landings: &[Landing<'_>], report: &mut Report) {
+    let is_green = |landing: &Landing<'_>| landing.validation.as_ref().is_some_and(|one| one.state == StepState::Green);
+    let need = if landings.iter().any(is_green) { Need::AnotherValidation } else { Need::Validation };
+    for Landing { trail, queue, at_head, validation, .. } in landings {
+        let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
+        let (state, since, message, reason) = match validation {
+            Some(Validation { state, since, commit, explanation, .. }) => {
+                (*state, *since, format!("{} on {queue}", commit.short()), explanation.trim_end_matches('.'))
+            }
+            None => (StepState::NeverChecked, None, format!("on {queue}"), "the queue has not ingested it yet"),
+        };
+        let step = report.add(StepKind::Validated, state, since, message);
         step.name = Some(queue.to_string());
-        step.commit = Some(commit.to_string());
-        step.request_id = request.map(|request| request.id(queue));
-        if *state != StepState::Green {
-            let need = if is_green_somewhere { Need::AnotherValidation } else { Need::Validation };
-            report.wait_for(need, Some(queue.as_str()), explanation.trim_end_matches('.'));
+        step.commit = validation.as_ref().map(|validation| validation.commit.to_string());
+        step.request_id = validation.as_ref().and_then(|validation| Some(validation.request?.id(queue)));
+        trail.add_doubt(step, *at_head);
+        if state != StepState::Green {
+            report.wait_for(need, Some(queue.as_str()), reason);
         }
     }
 }
 
-/// What was reported of a pull request that is on no branch. `queues` are those of its repository.
+fn add_releases(trail: &Trail<'_>, report: &mut Report) {
+    for release in trail.history.releases(&trail.reach) {
+        let state = match release.finding.presence {
+            Presence::Present if release.is_pre_release => StepState::PreRelease,
+            Presence::Present => StepState::Released,
+            Presence::Reverted | Presence::Absent => StepState::Reverted,
+        };
+        let at = trail.history.committed_at(release.commit);
+        let step = report.add(StepKind::Released, state, Some(at), release.tag.to_owned());
+        step.name = Some(release.tag.to_owned());
+        step.commit = Some(trail.history.id(release.commit).to_string());
+        trail.explain(step, release.finding);
+    }
+}
+
+/// What was reported of a pull request that is on no branch that is shown.
 fn add_pull_request(
     lookup: &Lookup<'_>,
     change: &Change,
-    queues: &[&str],
+    is_unknown_to_git: bool,
     report: &mut Report,
 ) -> Result<(), LedgerError> {
+    let followed = change.followed(lookup);
+    let queue = followed.and_then(|followed| followed.queues.first()).map(|queue| queue.settings.name.as_str());
     let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
     let (state, since) = match (&change.merge, &change.record) {
         (Some(merge), _) => (PullRequestState::Merged, Some(merge.reported_at)),
         (None, Some(known)) => (known.state, ledger.event(tenant, known.since)?.map(|event| event.origin.created_at)),
         (None, None) => {
-            if !queues.is_empty() && !report.is_empty() {
-                let reason =
-                    format!("no merge commit was reported, and no title on {} has the number", queues.join(" or "));
-                report.wait_for(Need::Merge, None, &reason);
+            if followed.is_some() && is_unknown_to_git && !report.is_empty() {
+                report.wait_for(Need::Merge, None, "no merge commit was reported, and no commit has the number");
             }
             return Ok(());
         }
     };
     let commit = change.merge.as_ref().map(|merge| &merge.commit);
     let mut message = commit.map_or_else(|| format!("the pull request is {state}"), |commit| commit.short().to_owned());
-    let has_unnamed_queue = || lookup.queues().iter().any(|(_, repository)| repository.is_none());
-    if let Some(repository) = change.repository().filter(|_| queues.is_empty() && has_unnamed_queue()) {
+    let has_unnamed_queue = || lookup.followed().iter().any(|one| one.name.is_none());
+    if let Some(repository) = change.repository().filter(|_| followed.is_none() && has_unnamed_queue()) {
         message = format!("{message} (no queue has repository = \"{repository}\")");
     }
     report.add(StepKind::Merged, StepState::of(state.name()), since, message).commit = commit.map(ToString::to_string);
-    match (state, queues.first(), commit) {
+    match (state, queue, commit) {
         (PullRequestState::Open, ..) => report.wait_for(Need::Merge, None, "the pull request is open"),
         (PullRequestState::Merged, Some(queue), Some(commit)) => {
             let reason = format!("{} is not among the commits that the queue knows", commit.short());
             report.wait_for(Need::Validation, Some(queue), &reason);
         }
         (PullRequestState::Merged, Some(queue), None) => {
-            let reason = "no commit has the number of the pull request in its title, and no merge commit was reported";
+            let reason = "no commit on its branch has the number of the pull request, and no merge commit was reported";
             report.wait_for(Need::Validation, Some(queue), reason);
         }
         (PullRequestState::Merged, None, _) | (PullRequestState::Closed, ..) => {}

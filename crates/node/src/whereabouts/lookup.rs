@@ -1,23 +1,26 @@
 //! One tenant's view of everything that an answer is made from.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::ProducedRef;
-use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName, RepositoryName};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName};
 use plimsoll_store::error::ReadError;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::{Projections, Whole};
 use thiserror::Error;
+use tokio::time::Instant;
 
-use super::line_index::LineIndex;
 use super::package_index::PackageIndex;
 use crate::projections::artifact_index::{ArtifactIndex, IndexError};
-use crate::validation::queue_handle::QueueHandle;
-use crate::validation::queues::Queues;
+use crate::repositories::all::Repositories;
+use crate::repositories::followed::{Followed, View, WAIT_MAX};
 
 /// How long a request waits for the index of artifacts, which is rebuilt after each start.
 const INDEX_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -30,7 +33,6 @@ const ARTIFACTS_MAX: usize = 100;
 pub(crate) struct Indexes {
     pub(crate) artifacts: Arc<ArtifactIndex>,
     pub(crate) packages: PackageIndex,
-    pub(super) lines: LineIndex,
 }
 
 /// No answer can be given now.
@@ -48,19 +50,84 @@ pub(crate) struct Lookup<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) consensus: &'a Consensus,
     pub(crate) projections: &'a Projections,
-    pub(crate) queues: &'a Queues,
+    pub(crate) repositories: &'a Repositories,
     pub(crate) indexes: &'a Indexes,
+    /// Until when the request may wait for git.
+    deadline: Instant,
+    /// The repositories that lack something that the request has looked for.
+    lacking: Mutex<Vec<&'a Arc<Followed>>>,
 }
 
-impl Lookup<'_> {
+impl<'a> Lookup<'a> {
+    pub(super) fn new(
+        tenant: &'a TenantId,
+        consensus: &'a Consensus,
+        projections: &'a Projections,
+        repositories: &'a Repositories,
+        indexes: &'a Indexes,
+    ) -> Self {
+        let (deadline, lacking) = (Instant::now() + WAIT_MAX, Mutex::default());
+        Self { tenant, consensus, projections, repositories, indexes, deadline, lacking }
+    }
+
     pub(super) fn ledger(&self) -> &Ledger {
         self.consensus.ledger()
     }
 
-    /// The tenant's queues by name, each with its repository.
-    pub(super) fn queues(&self) -> Vec<(&QueueHandle, Option<RepositoryName>)> {
-        let queues = self.queues.of(self.tenant);
-        queues.map(|queue| (&**queue, queue.settings.repository.as_deref().map(RepositoryName::new))).collect()
+    pub(super) fn followed(&self) -> &'a [Arc<Followed>] {
+        self.repositories.of(self.tenant)
+    }
+
+    pub(super) fn named(&self, name: &RepositoryName) -> Option<&'a Arc<Followed>> {
+        self.repositories.named(self.tenant, name)
+    }
+
+    /// The repositories that a commit can be of.
+    pub(super) fn that_may_have(&self, commit: &CommitRef) -> Vec<&'a Arc<Followed>> {
+        match commit.named().and_then(|name| self.named(name)) {
+            Some(named) => vec![named],
+            None => self.followed().iter().filter(|one| commit.may_be_in(one.name.as_ref())).collect(),
+        }
+    }
+
+    pub(super) async fn view(&self, repository: &Followed) -> Result<View, LedgerError> {
+        repository.view(self.deadline).await
+    }
+
+    /// The commits of repositories and of reported merges that begin with these digits: about `count_max` at most.
+    pub(super) async fn commits(
+        &self,
+        wanted: &CommitRef,
+        count_max: usize,
+    ) -> Result<BTreeSet<CommitId>, LedgerError> {
+        let mut commits = BTreeSet::new();
+        for repository in self.that_may_have(wanted) {
+            let history = self.view(repository).await?.history;
+            let found = history.starting_with(wanted.digits()).take(count_max).chain(history.find(wanted.digits()));
+            commits.extend(found.map(|commit| history.id(commit)));
+        }
+        for merged in self.ledger().merged_by(self.tenant, wanted.digits()).take(count_max) {
+            let (commit, url) = merged?;
+            if wanted.may_be_in(PullRequestName::of(&url).map(|name| name.repository).as_ref()) {
+                commits.insert(commit);
+            }
+        }
+        Ok(commits)
+    }
+
+    /// Notes that these repositories lack something, which a fetch may bring.
+    pub(super) fn miss(&self, repositories: impl IntoIterator<Item = &'a Arc<Followed>>) {
+        self.lacking().extend(repositories);
+    }
+
+    pub(super) fn lacking(&self) -> MutexGuard<'_, Vec<&'a Arc<Followed>>> {
+        self.lacking.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the request has waited for a fetch, and so should look again.
+    pub(super) async fn fetch_missing(&self) -> bool {
+        let lacking = self.lacking().clone();
+        join_all(lacking.iter().map(|repository| repository.fetch_missing(self.deadline))).await.contains(&true)
     }
 
     /// Whether a directive has named this URL, or it was reported.

@@ -1,4 +1,4 @@
-//! The finalised packages of a tenant whose subjects end in a commit, and the producers of all finalised packages.
+//! The finalised packages of a tenant whose subjects end in a commit or a tag, and the producers of all finalised packages.
 //!
 //! The first request reads them from the ledger's state. Later ones read only the events since.
 
@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
 use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::history::has_version;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
-use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -43,8 +44,22 @@ pub(super) struct Builds {
 pub(super) struct Build {
     pub(super) id: PackageId,
     pub(super) name: PackageName,
-    pub(super) commit: CommitRef,
+    pub(super) source: Source,
     pub(super) created_by: Sequence,
+}
+
+/// What the subject of a package or a deployment ends in.
+pub(super) enum Source {
+    Commit(CommitRef),
+    Tag(TagRef),
+}
+
+impl Source {
+    /// A tag is looked up for each answer. So one without a version, such as `nightly`, does not count: it moves.
+    pub(super) fn of(subject: &str) -> Option<Self> {
+        let tag = || TagRef::parse(subject).filter(|named| has_version(&named.tag));
+        CommitRef::at_end_of(subject).map(Self::Commit).or_else(|| tag().map(Self::Tag))
+    }
 }
 
 impl PackageIndex {
@@ -133,8 +148,8 @@ impl Builds {
         if self.producers.len() < PRODUCERS_MAX {
             self.producers.insert(producer);
         }
-        if let Some(commit) = CommitRef::at_end_of(subject.as_str()) {
-            self.by_id.insert(id, Build { id, name, commit, created_by });
+        if let Some(source) = Source::of(subject.as_str()) {
+            self.by_id.insert(id, Build { id, name, source, created_by });
         }
     }
 }

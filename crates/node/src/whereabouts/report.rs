@@ -2,7 +2,11 @@
 
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{StepKind, StepState, WaitKind, WaitingFor, WhereStep, Whereabouts};
+use plimsoll_wire::http::v1::{
+    RepositoryState, StaleHistory, StepKind, StepState, WaitKind, WaitingFor, WhereStep, Whereabouts,
+};
+
+use crate::repositories::followed::{Followed, Status};
 
 /// Something that a change waits for. The first in this order is named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +25,7 @@ pub(super) enum Need {
 #[derive(Debug, Default)]
 pub(super) struct Report {
     pub(super) title: Option<String>,
+    pub(super) stale_history: Option<StaleHistory>,
     steps: Vec<WhereStep>,
     needs: Vec<(Need, WaitingFor)>,
 }
@@ -60,9 +65,32 @@ impl Report {
 
     /// `None` if there is no step.
     pub(super) fn into_answer(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
-        let Self { title, steps, needs } = self;
+        let Self { title, stale_history, steps, mut needs } = self;
+        let has = |kind, state| steps.iter().any(|step| step.kind() == kind && step.state() == state);
+        let runs = has(StepKind::Running, StepState::Running);
+        let is_out = runs || has(StepKind::Released, StepState::Released);
+        let runs_everywhere =
+            runs && steps.iter().all(|step| step.kind() != StepKind::Running || step.state() == StepState::Running);
+        // A step that later ones have overtaken is not waited for.
+        needs.retain(|(need, _)| match need {
+            Need::Validation | Need::AnotherValidation => !is_out,
+            Need::Package => !runs,
+            _ => !runs_everywhere,
+        });
         let waiting_for = needs.into_iter().min_by_key(|(need, _)| *need).map(|(_, waiting_for)| waiting_for);
         let pr_url = url.map(|url| url.to_string());
-        (!steps.is_empty()).then(|| Whereabouts { of, title, pr_url, steps, waiting_for, ..Whereabouts::default() })
+        let answer = Whereabouts { of, title, pr_url, steps, waiting_for, stale_history, ..Whereabouts::default() };
+        (!answer.steps.is_empty()).then_some(answer)
     }
+}
+
+/// `None` while the repository can be read.
+pub(super) fn stale(repository: &Followed) -> Option<StaleHistory> {
+    let Status { state, error, fetched_at, age } = repository.status();
+    (state != RepositoryState::Ready).then(|| StaleHistory {
+        repository: repository.name.as_ref().map(ToString::to_string),
+        error,
+        fetched_at: fetched_at.map(UnixNanos::to_text),
+        age_ms: age.and_then(|age| age.as_millis().try_into().ok()),
+    })
 }

@@ -5,13 +5,12 @@ use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::http::v1::StepKind;
-use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answer;
 use super::lookup::{Lookup, LookupError};
-use super::not_found_hint::hint;
+use super::not_found;
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::documented_problems::OfLedgerRead;
@@ -25,8 +24,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 parameters! {
     struct Change in Query {
-        /// A pull request as its URL or `owner/repo#7`; a commit or 7 or more of its first digits; an artifact; a directive; or the id,
-        /// digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
+        /// A pull request as its URL, `owner/repo#7` or `#7`; a commit or 7 or more of its first digits; a tag as `owner/repo@v1.4.2`; an
+        /// artifact; a directive; or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
         #[param(value_type = String, min_length = 1, example = "acme/web#7")]
         of: Option<String> = any_text,
     }
@@ -34,7 +33,7 @@ parameters! {
 
 /// Find out where a change is
 ///
-/// How far a change has come: asked for, tracked, merged, validated, packaged, running; and what it waits for. The node answers from its own
+/// How far a change has come: asked for, tracked, merged, validated, released, packaged, running; and what it waits for. The node answers from its own
 /// data, also while it is cut off. If several things match, the answer lists them.
 #[utoipa::path(
     get,
@@ -54,12 +53,10 @@ async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
         ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
     })?;
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
-    let lookup =
-        Lookup { tenant, consensus, projections: &app.projections, queues: &app.queues, indexes: &app.indexes };
-    let mut found = answer(&lookup, text).await?.ok_or_else(|| {
-        let detail = format!("nothing at this node matches it. {}", hint(text));
-        reading.aged(ApiError::new(Kind::NotFound, detail))
-    })?;
+    let lookup = Lookup::new(tenant, consensus, &app.projections, &app.repositories, &app.indexes);
+    let Some(mut found) = answer(&lookup, text).await? else {
+        return Err(reading.aged(not_found::explain(&lookup, text).await?));
+    };
     found.staleness_ms = reading.age.to_str().ok().and_then(|age| age.parse().ok());
     found.cut_off = !matches!(consensus.state(), LedgerState::Ready | LedgerState::None);
     for step in found.steps.iter_mut().filter(|step| found.cut_off && step.kind() != StepKind::Tracked) {

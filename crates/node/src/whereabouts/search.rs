@@ -1,18 +1,19 @@
 //! Finds the things that a text names.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::slice;
 
+use plimsoll_domain::history::has_version;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::directives::{Directive, DirectiveId, PullRequestUrl};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
-use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
+use super::change::number_of;
 use super::lookup::{Lookup, LookupError, pull_request_of};
 
 /// The most matches that are listed.
@@ -44,52 +45,76 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, L
         _ => {}
     }
     if matches.known.is_empty() {
-        matches.add_pull_requests(lookup, text)?;
-        if let Some(commit) = CommitRef::parse(text).filter(|_| matches.known.is_empty() && matches.guessed.is_none()) {
-            matches.add_commits(lookup, commit)?;
+        matches.add_pull_requests(lookup, text).await?;
+        if let Some(commit) = CommitRef::parse(text).filter(|_| matches.is_empty()) {
+            matches.add_commits(lookup, commit).await?;
         }
         matches.add_directive(lookup, text)?;
         matches.add_artifact(lookup, text).await?;
         matches.add_packages(lookup, text)?;
     }
+    if matches.is_empty() {
+        matches.add_tags(lookup, text).await?;
+    }
     Ok(matches)
 }
 
-/// The commits of branches and of reported merges that begin with these digits.
-pub(super) fn commits(lookup: &Lookup<'_>, wanted: &CommitRef) -> Result<BTreeSet<CommitId>, LedgerError> {
-    let ledger = lookup.ledger();
-    let tenant = lookup.tenant;
-    let mut commits = BTreeSet::new();
-    for (queue, repository) in lookup.queues() {
-        if wanted.may_be_in(repository.as_ref()) {
-            commits.extend(ledger.commits_by_prefix(tenant, &queue.settings.name, wanted.digits(), MATCHES_MAX)?);
-        }
-    }
-    for merged in ledger.merged_by(tenant, wanted.digits()).take(MATCHES_MAX) {
-        let (commit, url) = merged?;
-        if wanted.may_be_in(PullRequestName::of(&url).map(|name| name.repository).as_ref()) {
-            commits.insert(commit);
-        }
-    }
-    Ok(commits)
+/// Reads `#7`, with the empty name, or a number after any spelling of a repository.
+pub(super) fn numbered(text: &str) -> Option<PullRequestName> {
+    let (repository, digits) = text.rsplit_once(['#', '!'])?;
+    let number = digits.parse().ok().filter(|_| !digits.starts_with('+'))?;
+    Some(PullRequestName { repository: RepositoryName::new(repository), number })
 }
 
 impl Matches {
-    fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
+    const fn is_empty(&self) -> bool {
+        self.known.is_empty() && self.guessed.is_none()
+    }
+
+    async fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
         // Browsers hide the scheme.
         let with_scheme =
             || PullRequestUrl::parse(&format!("https://{text}")).ok().filter(|url| url.forge().contains('.'));
         let url =
             PullRequestUrl::parse(text).ok().or_else(|| with_scheme().filter(|url| PullRequestName::of(url).is_some()));
-        let (id, urls) = match (url, PullRequestName::parse(text)) {
+        let is_merge_request = text.contains('!');
+        let followed = numbered(text).and_then(|PullRequestName { repository, number }| {
+            let repository = lookup.named(&repository)?.name.clone().unwrap_or(repository);
+            Some(PullRequestName { repository, number })
+        });
+        let (id, urls) = match (url, followed.or_else(|| PullRequestName::parse(text))) {
             (Some(url), _) => (PullRequestId::at(url.clone()), Vec::from_iter(lookup.knows(&url)?.then_some(url))),
-            (_, Some(name)) => (PullRequestId::named(name.clone(), text.contains('!')), lookup.urls_of(&name)?),
-            _ => return Ok(()),
+            (_, Some(name)) => (PullRequestId::named(name.clone(), is_merge_request), lookup.urls_of(&name)?),
+            _ => {
+                let Some(name) = numbered(text).filter(|name| name.repository.as_str().is_empty()) else {
+                    return Ok(());
+                };
+                return self.add_merges_of(lookup, name.number, is_merge_request).await;
+            }
         };
         if urls.is_empty() && id.name.is_some() {
             self.guessed = Some(Match::PullRequest(id));
         }
         urls.into_iter().for_each(|url| self.add_pull_request(PullRequestId::at(url)));
+        Ok(())
+    }
+
+    /// A number without a name means each repository that has merged it.
+    async fn add_merges_of(
+        &mut self,
+        lookup: &Lookup<'_>,
+        number: u64,
+        is_merge_request: bool,
+    ) -> Result<(), LedgerError> {
+        for followed in lookup.followed() {
+            let Some(repository) = followed.name.clone() else { continue };
+            let id = PullRequestId::named(PullRequestName { repository, number }, is_merge_request);
+            let history = lookup.view(followed).await?.history;
+            match number_of(&id).and_then(|number| history.merge_of(number)) {
+                Some(_) => self.add_pull_request(id),
+                None => lookup.miss([followed]),
+            }
+        }
         Ok(())
     }
 
@@ -102,11 +127,28 @@ impl Matches {
         }
     }
 
-    fn add_commits(&mut self, lookup: &Lookup<'_>, wanted: CommitRef) -> Result<(), LedgerError> {
-        let found = commits(lookup, &wanted)?;
-        self.known.extend(found.iter().map(|id| Match::Commit(CommitRef::new(wanted.repository.clone(), id))));
+    async fn add_commits(&mut self, lookup: &Lookup<'_>, wanted: CommitRef) -> Result<(), LedgerError> {
+        let found = lookup.commits(&wanted, MATCHES_MAX).await?;
+        self.known.extend(found.iter().map(|id| Match::Commit(wanted.completed(id))));
         if found.is_empty() {
             self.guessed = Some(Match::Commit(wanted));
+        }
+        Ok(())
+    }
+
+    /// A tag stands for its commit. Any text could be a tag, so only one that looks like it leads to a fetch.
+    async fn add_tags(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
+        let named = TagRef::parse(text).and_then(|TagRef { repository, tag }| Some((lookup.named(&repository)?, tag)));
+        let (repositories, tag) = match &named {
+            Some((repository, tag)) => (slice::from_ref(*repository), tag.as_str()),
+            None => (lookup.followed(), text),
+        };
+        for repository in repositories {
+            let commit = lookup.view(repository).await?.history.tagged(tag);
+            self.known.extend(commit.map(|commit| Match::Commit(CommitRef::new(repository.name.clone(), &commit))));
+        }
+        if self.known.is_empty() && (named.is_some() || (has_version(text) && !text.contains([':', '@']))) {
+            lookup.miss(repositories);
         }
         Ok(())
     }

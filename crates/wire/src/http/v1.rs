@@ -10,6 +10,7 @@ mod ledger;
 mod overview;
 mod packages;
 mod produced_ref;
+mod repositories;
 mod states;
 mod validation;
 mod whereabouts;
@@ -17,7 +18,6 @@ mod whereabouts;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::projection::{Draft, RefDraft, RefKey, Resolution};
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -37,17 +37,19 @@ pub use packages::{
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
     PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
 };
+pub use repositories::{Repository, RepositoryPage};
 use states::typed_fields;
 pub use states::{
-    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, LedgerState, MatchKind, MemberState, NodeState,
-    OutcomeReason, PullRequestState, RefReason, RequestState, RunnerKind, StepKind, StepState, Strategy, WaitKind,
+    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, EvidenceKind, LedgerState, MatchKind,
+    MemberState, NodeState, OutcomeReason, PullRequestState, RefReason, RepositoryState, RequestState, RunnerKind,
+    StepKind, StepState, Strategy, WaitKind,
 };
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
     ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
     ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
 };
-pub use whereabouts::{WaitingFor, WhereMatch, WhereStep, Whereabouts};
+pub use whereabouts::{Evidence, StaleHistory, WaitingFor, WhereMatch, WhereStep, Whereabouts};
 
 /// A new transition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -1,16 +1,26 @@
-//! Asks each node where each pull request is.
+//! Asks each node where each pull request is, and one of them again while it is cut off from git.
 
-use anyhow::{Context as _, bail};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use futures_util::future::try_join_all;
 use http::Method;
-use plimsoll_wire::http::v1::Whereabouts;
-use tokio::time::timeout;
+use plimsoll_wire::http::v1::{StaleHistory, StepKind, Whereabouts};
+use tokio::time::{sleep, timeout};
 
-use super::{Judge, PATIENCE};
+use super::{Judge, PATIENCE, PAUSE};
 use crate::client::{Asking, ask};
-use crate::validation::PULL_REQUESTS;
+use crate::validation::{GitLink, PULL_REQUESTS};
+use crate::workload::now;
+
+/// Several fetches fail in this time.
+const CUT_LASTS: Duration = Duration::from_secs(7);
 
 impl Judge {
     pub(super) async fn compare_whereabouts(&self) -> anyhow::Result<()> {
+        try_join_all(self.nodes().into_iter().map(|node| self.next_fetch(node))).await?;
+        let mut merged = None;
         for number in PULL_REQUESTS {
             let answers = timeout(self.plan.scenario.calm, self.whereabouts_at_rest(number)).await;
             let answers = answers.context("the ledger does not come to rest")??;
@@ -20,8 +30,54 @@ impl Judge {
                     format!("n{} and n{} differ on where #{number} is: {:?} and {:?}", one.0, other.0, one.1, other.1);
                 self.find(|found| found.disagreements.push(what));
             }
+            let mut steps = answers.iter().filter_map(|(_, answer)| answer.as_ref()).flat_map(|answer| &answer.steps);
+            merged = merged.or(steps.any(|step| step.kind() == StepKind::Merged).then_some(number));
         }
+        match merged {
+            Some(number) => self.cut_off_from_git(number).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until a node knows the repository as it is now. It has taken in one fetch when it makes the next.
+    async fn next_fetch(&self, node: u8) -> anyhow::Result<()> {
+        let link = self.git_link(node)?;
+        let enough = link.fetches() + 2;
+        let fetching = async {
+            while link.fetches() < enough {
+                sleep(PAUSE).await;
+            }
+        };
+        timeout(self.plan.scenario.calm, fetching).await.with_context(|| format!("n{node} does not fetch from git"))
+    }
+
+    fn git_link(&self, node: u8) -> anyhow::Result<&Arc<GitLink>> {
+        self.queues.as_ref().and_then(|queues| queues.git_link(node)).context("a node has no way to git")
+    }
+
+    /// A node that cannot fetch still knows a merged pull request, and says why and how old its answer is, until it has fetched again.
+    async fn cut_off_from_git(&self, number: u32) -> anyhow::Result<()> {
+        let nodes = self.nodes();
+        let node = nodes[(self.plan.seed % nodes.len() as u64) as usize];
+        let link = self.git_link(node)?;
+        let cut_at = now();
+        link.set_cut(true);
+        sleep(CUT_LASTS).await;
+        let cut_ms = (now() - cut_at).as_millis();
+        let stale = self.stale_history_at(node, number).await;
+        link.set_cut(false);
+        let stale = stale?;
+        let is_told = |stale: &StaleHistory| stale.error.is_some() && stale.age_ms.map(u128::from) >= Some(cut_ms);
+        ensure!(stale.as_ref().is_some_and(is_told), "n{node} is cut off from git for {cut_ms} ms, and says {stale:?}");
+        self.next_fetch(node).await.context("after it was cut off")?;
+        let stale = self.stale_history_at(node, number).await?;
+        ensure!(stale.is_none(), "n{node} has fetched again, and still says {stale:?}");
         Ok(())
+    }
+
+    async fn stale_history_at(&self, node: u8, number: u32) -> anyhow::Result<Option<StaleHistory>> {
+        let answer = self.whereabouts_at(node, number).await?;
+        Ok(answer.with_context(|| format!("n{node} no longer knows where #{number} is"))?.stale_history)
     }
 
     /// The answer of each node, with no event in between.

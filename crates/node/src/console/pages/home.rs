@@ -3,7 +3,8 @@
 use futures_util::join;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, ValidationQueue, ValidationQueuePage,
+    ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, Repository, RepositoryPage, RepositoryState,
+    ValidationQueue, ValidationQueuePage,
 };
 
 use super::{artifact, builds, lately};
@@ -18,6 +19,7 @@ const TITLE: &str = "Where is my change?";
 
 const LATELY_MAX: usize = 12;
 const RED_QUEUES_MAX: usize = 10;
+const FAILING_REPOSITORIES_MAX: usize = 10;
 const CONFLICTS_MAX: usize = 5;
 
 /// A conflict stays in the history, and a list that is never empty is not read.
@@ -87,6 +89,10 @@ async fn attention(context: &Context) -> Markup {
         unknown.push(("Red queues", problem));
         0
     });
+    match failing_repositories(context).await {
+        Ok(failing) => rows.extend(failing),
+        Err(problem) => unknown.push(("Repositories", problem)),
+    }
     rows.extend(regions::node_trouble(&context.nodes).map(|(trouble, consequence)| {
         html! {
             li data-key="node" {
@@ -156,6 +162,37 @@ async fn red_queues(context: &Context, rows: &mut Vec<Markup>) -> Read<usize> {
         rows.push(html! { li { p.fact { a href=(links::TRUNK) { (red.len()) " red queues in total" } } } });
     }
     Ok(queues.len())
+}
+
+async fn failing_repositories(context: &Context) -> Read<Vec<Markup>> {
+    let (mut failing, mut next) = (Vec::<Repository>::new(), None);
+    while context.nodes.ledger_state() != Some(LedgerState::None) {
+        let page: RepositoryPage =
+            context.api.get(Url::new("/repositories").with("limit", 1_000).with_some("page", next)).await?;
+        failing.extend(page.items.into_iter().filter(|one| one.state() == RepositoryState::Failing));
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    let rows = failing.iter().take(FAILING_REPOSITORIES_MAX).map(|Repository { name, error, fetched_at, .. }| {
+        html! {
+            li {
+                span.what.odd { (parts::icon("odd")) " Git" } " "
+                div.fact {
+                    p { "This node cannot read " bdi { (name.as_deref().unwrap_or("the repository of a queue")) } }
+                    p {
+                        @if let Some(error) = error { bdi { (parts::detail(error)) } }
+                        @if let Some(at) = fetched_at { " The last fetch was " (context.ago(at)) "." }
+                    }
+                }
+            }
+        }
+    });
+    let more = html! {
+        li data-key="repositories" { p.fact { (failing.len()) " repositories cannot be read. " code { "plimsoll repositories" } " lists them." } }
+    };
+    Ok(rows.chain((failing.len() > FAILING_REPOSITORIES_MAX).then_some(more)).collect())
 }
 
 fn conflicts(context: &Context, list: &ConflictList) -> Vec<Markup> {

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    DirectiveRevision, HistoryPage, Package, PullRequestState, StepKind, StepState, ValidationCommit, WhereStep,
-    Whereabouts,
+    DirectiveRevision, EvidenceKind, HistoryPage, Package, PullRequestState, StepKind, StepState, ValidationCommit,
+    WhereStep, Whereabouts,
 };
 
 use super::{artifact, builds, changes};
@@ -24,13 +24,14 @@ pub(super) enum Stage {
     Spec,
     Merge,
     Trunk,
+    Released,
     Packages,
     Running,
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 6] =
-        [Self::AskedFor, Self::Spec, Self::Merge, Self::Trunk, Self::Packages, Self::Running];
+    pub(super) const ALL: [Self; 7] =
+        [Self::AskedFor, Self::Spec, Self::Merge, Self::Trunk, Self::Released, Self::Packages, Self::Running];
 
     pub(super) fn of(self, found: &Whereabouts) -> impl Iterator<Item = &WhereStep> + Clone {
         let kind = match self {
@@ -38,6 +39,7 @@ impl Stage {
             Self::Spec => StepKind::Tracked,
             Self::Merge => StepKind::Merged,
             Self::Trunk => StepKind::Validated,
+            Self::Released => StepKind::Released,
             Self::Packages => StepKind::Packaged,
             Self::Running => StepKind::Running,
         };
@@ -50,6 +52,7 @@ impl Stage {
             Self::Spec => "Spec",
             Self::Merge => "Merge",
             Self::Trunk => "Trunk",
+            Self::Released => "Released",
             Self::Packages => "Packages",
             Self::Running => "Running",
         }
@@ -58,7 +61,7 @@ impl Stage {
     /// What a stage that is still to come will show.
     pub(super) const fn outlook(self) -> &'static str {
         match self {
-            Self::AskedFor | Self::Spec | Self::Merge => "",
+            Self::AskedFor | Self::Spec | Self::Merge | Self::Released => "",
             Self::Trunk => "The first green commit that includes this change",
             Self::Packages => "The first packages that include this change",
             Self::Running => "The environments that run this change",
@@ -81,8 +84,9 @@ pub(super) async fn rows(context: &Context, found: &Whereabouts, stage: Stage) -
             }
             Stage::Spec => html! { (parts::link(&links::artifact(name), name)) " " bdi { (step.state) } },
             Stage::AskedFor => asked_for(context, found, step, place).await?,
-            Stage::Merge => merge(step),
+            Stage::Merge => merge(found, step),
             Stage::Trunk => validation(context, found, step).await?,
+            Stage::Released => release(step),
             Stage::Packages | Stage::Running => running(step),
         };
         let subject = step.name.as_ref().or(found.pr_url.as_ref()).map_or("", String::as_str);
@@ -124,13 +128,22 @@ async fn history(context: &Context, id: &str) -> Read<Markup> {
     })
 }
 
-fn merge(step: &WhereStep) -> Markup {
+fn merge(found: &Whereabouts, step: &WhereStep) -> Markup {
+    let is_queue = step.name != step.branch || Stage::Trunk.of(found).any(|validated| validated.name == step.name);
     html! {
         @match (&step.commit, &step.name) {
-            (Some(commit), Some(queue)) => {
+            (Some(commit), Some(name)) => {
                 @if step.state() == StepState::Reverted { "Reverted by " }
                 code { (format!("{commit:.7}")) } " " (parts::copy(commit, &format!("commit {commit:.7}")))
-                " on " (parts::link(&links::queue(queue), queue))
+                " on " @if is_queue { (parts::link(&links::queue(name), name)) } @else { bdi { (name) } }
+                @match step.evidence.as_ref().filter(|evidence| evidence.kind() == EvidenceKind::Revert) {
+                    // The row begins with what the evidence says.
+                    Some(revert) => {
+                        @if let Some(number) = &revert.pull_request { ", in " (parts::link(&links::whereabouts(&revert.commit), number)) }
+                        (doubt(step, ""))
+                    },
+                    None => (grounds(step, "")),
+                }
             },
             (Some(_), None) => { "Merged as " bdi { (step.message) } },
             (None, _) => bdi { (words::sentence(&step.message)) },
@@ -151,6 +164,7 @@ async fn validation(context: &Context, found: &Whereabouts, step: &WhereStep) ->
         (parts::verdict(badge(step.state()))) " " (parts::commit(step.commit.as_deref().unwrap_or_default()))
         " on " (parts::link(&links::queue(queue), queue))
         @if let Some(request) = request { " " span.soft { (builds::logs(queue, &request)) } }
+        (grounds(step, ""))
         @if own.is_some_and(|own| own.degree > Some(0.0)) { p.soft { "Its own build failed. This later commit includes it." } }
     })
 }
@@ -180,10 +194,38 @@ async fn packages(context: &Context, found: &Whereabouts) -> Read<Markup> {
     })
 }
 
+fn release(step: &WhereStep) -> Markup {
+    html! {
+        @if step.state() == StepState::Reverted { "No longer in " }
+        bdi { (step.name.as_deref().unwrap_or_default()) }
+        @if step.state() == StepState::PreRelease { " " (parts::pill("pre-release")) }
+        (grounds(step, ""))
+    }
+}
+
 fn running(step: &WhereStep) -> Markup {
     let name = step.name.as_deref().unwrap_or_default();
     html! {
         (parts::external(step.url.as_deref().unwrap_or_default(), name))
-        @if let Some(reason) = &step.reason { bdi.soft { ": " (reason) } }
+        @if let Some(text) = step.reason.as_ref().or(step.tag.as_ref()) { bdi.soft { ": " (text) } }
+        (grounds(step, step.reason.as_deref().unwrap_or_default()))
+    }
+}
+
+/// The evidence and the doubt of a step, unless the row has `said` them.
+fn grounds(step: &WhereStep, said: &str) -> Markup {
+    html! {
+        @if let Some(evidence) = step.evidence.as_ref().filter(|evidence| !said.contains(&evidence.message)) {
+            ", " (parts::link(&links::whereabouts(&evidence.commit), &evidence.message))
+        }
+        (doubt(step, said))
+    }
+}
+
+fn doubt(step: &WhereStep, said: &str) -> Markup {
+    html! {
+        @if let Some(doubt) = step.doubt.as_deref().filter(|doubt| !said.contains(doubt)) {
+            p { span.odd { (parts::icon("odd")) } " " bdi { (words::sentence(doubt)) } }
+        }
     }
 }

@@ -25,6 +25,7 @@ pub(super) fn summary(context: &Context, found: &Whereabouts) -> Markup {
     let merge = Stage::Merge.of(found).last();
     let merged =
         html! { "Merged" @if let Some(at) = merge.and_then(|merge| merge.at.as_deref()) { " " (context.ago(at)) } };
+    let releases = releases(found);
     let waits = found.waiting_for.as_ref().map(WaitingFor::kind);
     html! {
         @match (waits, merge.map(WhereStep::state)) {
@@ -34,13 +35,16 @@ pub(super) fn summary(context: &Context, found: &Whereabouts) -> Markup {
             (Some(WaitKind::Validation), _) => { (merged) ", and waiting for the trunk." },
             (Some(WaitKind::Package), _) => { (merged) ", and waiting for a package." },
             (Some(_), _) if running.is_empty() => "Not running anywhere yet.",
-            (Some(_), _) => { "Running in " (running.len()) " of " (running.len() + others.len()) " environments." },
-            (None, _) if running.len() == 2 => "Running in both environments.",
-            (None, _) if running.len() > 2 => { "Running in all " (running.len()) " environments." },
-            (None, _) if running.len() == 1 => { "Running in " bdi { (words::list(&running)) } "." },
-            (None, Some(StepState::Closed)) => "Closed without a merge.",
-            (None, Some(_)) => { (merged) ". No later step has been reported." },
-            (None, None) => "No later step has been reported.",
+            _ if waits.is_some() || !(running.is_empty() || others.is_empty()) => { "Running in " (running.len()) " of " (running.len() + others.len()) " environments." },
+            _ if running.len() == 2 => "Running in both environments.",
+            _ if running.len() > 2 => { "Running in all " (running.len()) " environments." },
+            _ if running.len() == 1 => { "Running in " bdi { (words::list(&running)) } "." },
+            (_, Some(StepState::Closed)) => "Closed without a merge.",
+            _ if !releases.is_empty() => { "Released in " bdi { (words::list(&releases)) } "." },
+            (_, Some(StepState::Reverted)) => "Merged, and then reverted.",
+            (_, Some(_)) if Stage::Released.of(found).next().is_some() => { (merged) "." },
+            (_, Some(_)) => { (merged) ". No later step has been reported." },
+            (_, None) => "No later step has been reported.",
         }
     }
 }
@@ -51,7 +55,8 @@ pub(super) fn explanation(context: &Context, found: &Whereabouts, stage: Stage) 
     let Some(waiting) = &found.waiting_for else {
         // One step without a time makes the whole unknown.
         let latest = Stage::Running.of(found).max_by_key(|step| (step.at.is_none(), &step.at));
-        return html! { @if stage == Stage::Running { p.fact.lead { b { "Everywhere" (lasting(latest)) } } } };
+        let is_everywhere = stage == Stage::Running && environments(found).1.is_empty();
+        return html! { @if is_everywhere { p.fact.lead { b { "Everywhere" (lasting(latest)) } } } };
     };
     let awaited = stage.of(found).filter(|step| waiting.name.is_none() || step.name == waiting.name).last();
     let (running, others) = environments(found);
@@ -71,6 +76,17 @@ pub(super) fn explanation(context: &Context, found: &Whereabouts, stage: Stage) 
     // The rows below it already say what each environment runs, and that a pull request is open.
     let is_news = stage != Stage::Running && awaited.is_none_or(|step| step.state() != StepState::Open);
     html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(waiting.reason()))) } } } }
+}
+
+/// The releases that have the change. The tag that reverts one is the step right after it.
+fn releases(found: &Whereabouts) -> Vec<&str> {
+    let steps = Stage::Released.of(found);
+    let following = steps.clone().skip(1).map(|next| Some(next.state())).chain([None]);
+    steps
+        .zip(following)
+        .filter(|(step, next)| step.state() == StepState::Released && *next != Some(StepState::Reverted))
+        .filter_map(|(step, _)| step.name.as_deref())
+        .collect()
 }
 
 /// The names of the environments that run the change, and of those that do not.

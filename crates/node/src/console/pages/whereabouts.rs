@@ -1,8 +1,8 @@
 //! One change, from what was asked for to where it runs.
 
 use http::StatusCode;
-use maud::html;
-use plimsoll_wire::http::v1::{MatchKind, Projection, Whereabouts};
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{MatchKind, Projection, StaleHistory, Whereabouts};
 
 use super::steps::{self, Stage};
 use super::{artifact, waiting};
@@ -11,14 +11,16 @@ use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::parts;
-use crate::whereabouts::not_found_hint::hint;
+
+/// How the detail of a 404 begins. The page says so in its own words.
+const NO_MATCH: &str = "nothing at this node matches it. ";
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let text = context.query.trimmed("q").unwrap_or_default();
     match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
         Ok(found) if found.matches.is_empty() => change(context, &found).await,
         Ok(found) => several(context, text, &found).await,
-        Err(problem) if problem.status == 404 => Ok(nothing(text)),
+        Err(problem) if problem.status == 404 => Ok(nothing(text, &problem.detail)),
         Err(problem) => Err(problem),
     }
 }
@@ -28,7 +30,8 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
     let mut rows = Vec::new();
     for stage in Stage::ALL {
         let (has_steps, is_here) = (stage.of(found).next().is_some(), Some(stage) == here);
-        let is_later = found.waiting_for.is_some() && Some(stage) > here;
+        // Many repositories have no releases, so that stage is never announced.
+        let is_later = found.waiting_for.is_some() && Some(stage) > here && stage != Stage::Released;
         if !has_steps && !is_here && !is_later {
             continue;
         }
@@ -42,6 +45,7 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
     }
     let title = found.title.as_ref().unwrap_or(&found.of);
     let main = html! {
+        @if let Some(stale) = &found.stale_history { (notice(context, stale)) }
         header.head {
             @if found.title.is_some() || found.pr_url.is_some() {
                 p.soft { (parts::external(found.pr_url.as_deref().unwrap_or_default(), &found.of)) }
@@ -52,6 +56,23 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
         ol.rows.way { @for row in rows { (row) } }
     };
     Ok(Page::new(&found.of, main))
+}
+
+fn notice(context: &Context, stale: &StaleHistory) -> Markup {
+    let repository = html! { bdi { (stale.repository.as_deref().unwrap_or("the repository")) } };
+    html! {
+        p.notice {
+            span.odd { (parts::icon("odd")) } " "
+            @match &stale.error {
+                Some(error) => { b { "This node cannot read " (repository) "." } " " bdi { (parts::detail(error)) } },
+                None => b { "This node is still reading " (repository) "." },
+            }
+            @match &stale.fetched_at {
+                Some(at) => { " Commits and tags may be missing: the last fetch was " (context.ago(at)) "." },
+                None => " Commits and tags may be missing.",
+            }
+        }
+    }
 }
 
 /// An artifact with several pull requests has a page that links to each.
@@ -83,10 +104,10 @@ async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Pag
     Ok(Page::new(text, main))
 }
 
-fn nothing(text: &str) -> Page {
+fn nothing(text: &str, detail: &str) -> Page {
     let lead = html! { "No pull request, commit, spec, package or digest here is called " q { bdi { (text) } } "." };
     let help = html! {
-        p { (parts::detail(hint(text))) }
+        p { (parts::detail(detail.strip_prefix(NO_MATCH).unwrap_or(detail))) }
         p {
             "Or search for it in the names of " a href=(Url::new(links::ARTIFACTS).with("search", text)) { "artifacts" }
             " and " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."

@@ -3,6 +3,7 @@
 use plimsoll_domain::ledger::directives::{NotAPullRequest, PullRequestState, PullRequestUrl, Report, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::whereabouts::RepositoryName;
 use serde::Deserialize;
 use thiserror::Error;
 use utoipa::ToSchema;
@@ -66,6 +67,11 @@ struct PushedRepository {
 }
 
 impl GithubPush {
+    /// The name of its repository, if it has one.
+    pub(crate) fn repository(&self) -> Option<RepositoryName> {
+        Some(RepositoryName::new(&self.repository.full_name)).filter(|name| !name.as_str().is_empty())
+    }
+
     /// Whether it has given this ref of this repository a new head.
     pub(crate) fn moves(&self, repository: &str, reference: &str) -> bool {
         !self.deleted && self.reference == reference && self.repository.full_name.eq_ignore_ascii_case(repository)

@@ -42,7 +42,7 @@ parameters! {
 /// Receive a GitHub webhook
 ///
 /// The event `pull_request` reports the state of a pull request at its `updated_at`; an older delivery changes nothing. It also reports its merge commit. The event `push`
-/// ingests the queues with that `repository` and branch. Other events have no effect.
+/// fetches the repository, and ingests the queues with that `repository` and branch. Other events have no effect.
 #[utoipa::path(
     post,
     path = "/webhooks/github/{tenant}",
@@ -101,6 +101,9 @@ async fn post_delivery(
 
 /// The head is read from the repository, so the order of deliveries does not matter.
 async fn ingest_push(app: &App, tenant: &TenantId, push: &GithubPush) -> Result<StatusCode, ApiError> {
+    if let Some(followed) = push.repository().and_then(|name| app.repositories.named(tenant, &name)) {
+        followed.pushed();
+    }
     let _permit = app.requests.limits.ledger_writes.acquire_for(tenant)?;
     let mut ingests = Vec::new();
     for queue in app.queues.of(tenant) {

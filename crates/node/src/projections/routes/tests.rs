@@ -77,6 +77,7 @@ impl Node {
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
             queues: crate::validation::queues::Queues::default(),
+            repositories: crate::repositories::all::Repositories::default(),
             indexes: crate::whereabouts::lookup::Indexes::default(),
             requests: RequestState::default(),
             ledger: None,

@@ -1,13 +1,17 @@
 //! The commits of a queue: their verdicts, the nearest green one, and why one is not green.
 
+use std::sync::Arc;
+
 use axum::response::Response;
 use http::Uri;
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
-use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
+use tokio::time::Instant;
 
-use super::QueuePath;
+use super::{QueuePath, SOURCE_RETRY};
 use crate::app::App;
 use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::{ApiError, invalid};
@@ -15,6 +19,7 @@ use crate::http::extract::{NoQuery, Query, any_text, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
 use crate::http::tagged_reads::TaggedReading;
+use crate::repositories::followed::{Followed, WAIT_MAX};
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::views;
 
@@ -54,7 +59,7 @@ pub(super) async fn list_commits(
 
 parameters! {
     pub(super) struct CommitPath in Path {
-        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        /// The id of a commit, 7 or more of its first digits, a URI that ends in the id, or a tag.
         commit: String = any_text,
     }
 }
@@ -76,14 +81,14 @@ pub(super) async fn get_commit(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
-    let commit = resolve(&reading, queue, "commit", &commit)?;
+    let commit = resolve(&app, &reading, queue, "commit", &commit).await?;
     let found = queue.read(|state| state.location(&commit)?.map_or(Ok(None), |at| views::commit(state, at.position)));
     reading.tagged(&found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
 }
 
 parameters! {
     pub(super) struct Contains in Query {
-        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        /// The id of a commit, 7 or more of its first digits, a URI that ends in the id, or a tag.
         contains: String = any_text,
     }
 }
@@ -104,7 +109,7 @@ pub(super) async fn get_green(
     Query(Contains { contains }): Query<Contains>,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
-    let commit = resolve(&reading, queue, "contains", &contains)?;
+    let commit = resolve(&app, &reading, queue, "contains", &contains).await?;
     let found =
         queue.read(|state| state.location(&commit)?.map(|at| views::first_green(queue, at.position)).transpose());
     let green = found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?;
@@ -113,7 +118,7 @@ pub(super) async fn get_green(
 
 parameters! {
     pub(super) struct Explained in Query {
-        /// The id of a commit, 7 or more of its first digits, or a URI that ends in the id.
+        /// The id of a commit, 7 or more of its first digits, a URI that ends in the id, or a tag.
         commit: Option<String> = any_text,
     }
 }
@@ -136,7 +141,7 @@ pub(super) async fn get_why(
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let commit = match commit.as_deref() {
-        Some(text) => resolve(&reading, queue, "commit", text)?,
+        Some(text) => resolve(&app, &reading, queue, "commit", text).await?,
         None => head_of(queue.state().await?).map_err(|error| reading.aged(error))?,
     };
     let queue_path = uri.path().strip_suffix("/why").unwrap_or_default();
@@ -151,20 +156,64 @@ fn head_of(queue: Queue) -> Result<CommitId, ApiError> {
         .ok_or_else(|| ApiError::new(Kind::NotFound, format!("no head was ingested yet{cause}")))
 }
 
-/// The commit that a client names by its id, a URI, or its first digits.
-fn resolve(reading: &Reading, queue: &QueueHandle, field: &str, text: &str) -> Result<CommitId, ApiError> {
-    let rule = "must be a commit id, 7 or more of its first digits, or a URI that ends in /<commit id>";
-    if let Ok(commit) = CommitId::parse(text) {
-        return Ok(commit);
-    }
-    let named = CommitRef::parse(text).ok_or_else(|| invalid(field, rule))?;
+/// The commit that a client names by its id, a URI, its first digits, or a tag.
+async fn resolve(
+    app: &App,
+    reading: &Reading,
+    queue: &QueueHandle,
+    field: &str,
+    text: &str,
+) -> Result<CommitId, ApiError> {
+    let has_queue =
+        |followed: &&Arc<Followed>| followed.queues.iter().any(|own| own.settings.name == queue.settings.name);
+    let followed = app.repositories.of(&reading.tenant).iter().find(has_queue);
+    let tag = followed.and_then(|followed| tag_in(app, &reading.tenant, followed, text.trim()));
+    let Some(named) = CommitRef::parse(text) else {
+        let rule = "must be a commit id, 7 or more of its first digits, a URI that ends in /<commit id>, or a tag of the repository";
+        let (followed, tag) = followed.zip(tag).ok_or_else(|| invalid(field, rule))?;
+        return tagged(followed, &tag).await?.ok_or_else(|| invalid(field, rule));
+    };
     let digits = named.digits();
-    if let Ok(commit) = CommitId::parse(digits) {
+    match &reading.ledger.ledger().commits_by_prefix(&reading.tenant, &queue.settings.name, digits, 2)?[..] {
+        [] => {}
+        [commit] => return Ok(commit.clone()),
+        [one, other, ..] => return Err(invalid(field, format_args!("is ambiguous: it matches {one} and {other}"))),
+    }
+    if let Some(followed) = followed {
+        let history = followed.view(Instant::now()).await?.history;
+        if let Some(commit) = tag.and_then(|tag| history.tagged(&tag)).or_else(|| history.annotated(digits)) {
+            return Ok(commit);
+        }
+    }
+    CommitId::parse(digits).map_err(|_| reading.not_found(COMMIT_ON_BRANCH))
+}
+
+/// The name of the tag that a text would be in this repository.
+fn tag_in(app: &App, tenant: &TenantId, followed: &Arc<Followed>, text: &str) -> Option<String> {
+    let is_own = |named: &TagRef| match app.repositories.named(tenant, &named.repository) {
+        Some(other) => Arc::ptr_eq(other, followed),
+        None => followed.name.is_none() && named.repository.as_str().contains('/'),
+    };
+    let tag = TagRef::parse(text)
+        .filter(is_own)
+        .map_or_else(|| text.trim_start_matches("refs/tags/").to_owned(), |named| named.tag);
+    (!tag.is_empty() && !tag.contains([':', ' '])).then_some(tag)
+}
+
+/// The commit of a tag, which may have been pushed a moment ago.
+async fn tagged(followed: &Followed, tag: &str) -> Result<Option<CommitId>, ApiError> {
+    let deadline = Instant::now() + WAIT_MAX;
+    let mut commit = followed.view(deadline).await?.history.tagged(tag);
+    if commit.is_some() || followed.upstream.is_none() {
         return Ok(commit);
     }
-    match &reading.ledger.ledger().commits_by_prefix(&reading.tenant, &queue.settings.name, digits, 2)?[..] {
-        [] => Err(reading.not_found(COMMIT_ON_BRANCH)),
-        [commit] => Ok(commit.clone()),
-        [one, other, ..] => Err(invalid(field, format_args!("is ambiguous: it matches {one} and {other}"))),
+    followed.fetch_missing(deadline).await;
+    // Read before the history, as the first reading may end in between.
+    let is_reading = followed.status().state == v1::RepositoryState::Reading;
+    commit = followed.view(deadline).await?.history.tagged(tag);
+    if commit.is_none() && is_reading {
+        let detail = "this node is still reading the repository, and does not know its tags yet";
+        return Err(ApiError::new(Kind::NotReady, detail).retry_after(SOURCE_RETRY));
     }
+    Ok(commit)
 }

@@ -9,7 +9,7 @@ const REF_BYTES_MAX: usize = 255;
 const LOCATION_BYTES_MAX: usize = 4_096;
 
 /// A URL, `user@host:path`, or a path.
-pub(super) fn location(text: &str) -> Result<String, String> {
+pub(crate) fn location(text: &str) -> Result<String, String> {
     if !(1..=LOCATION_BYTES_MAX).contains(&text.len()) || text.contains(char::is_control) {
         return Err(format!("must be a URL or a path of 1 to {LOCATION_BYTES_MAX} bytes without control characters"));
     }
@@ -38,7 +38,7 @@ fn has_credentials(location: &str) -> bool {
 }
 
 /// A repository at a forge. If that may have a host before it or a page after it, the `location` has to confirm the name.
-pub(super) fn repository(text: &str, location: &str) -> Result<String, &'static str> {
+pub(crate) fn repository(text: &str, location: &str) -> Result<String, &'static str> {
     let name = RepositoryName::new(text);
     let of_location = RepositoryName::new(location);
     let is_confirmed = name.may_mean(&of_location);
@@ -53,8 +53,8 @@ pub(super) fn repository(text: &str, location: &str) -> Result<String, &'static 
     let name = if is_confirmed { &of_location } else { &name }.as_str();
     let name = if text.eq_ignore_ascii_case(name) { text } else { name };
     // Azure DevOps allows spaces, which its URLs have as `%20`.
-    let is_valid = name.contains('/') && name.split('/').all(|part| is_url_segment(&part.replace("%20", "-")));
-    is_valid.then(|| name.to_owned()).ok_or("must be <owner>/<name>, with any subgroups between them")
+    let is_valid = name.split('/').all(|part| is_url_segment(&part.replace("%20", "-")));
+    is_valid.then(|| name.to_owned()).ok_or("must be <name> or <owner>/<name>, with any subgroups between them")
 }
 
 /// A repository at GitHub. A URL is refused, as its host may not be that of the API.
@@ -92,7 +92,7 @@ pub(super) fn full_ref(text: &str) -> Result<String, String> {
 }
 
 /// A short or a full name.
-pub(super) fn ref_name(text: &str) -> Result<String, String> {
+pub(crate) fn ref_name(text: &str) -> Result<String, String> {
     let is_component = |part: &str| !part.is_empty() && !part.starts_with('.') && part.strip_suffix(".lock").is_none();
     let is_valid = text.len() <= REF_BYTES_MAX
         && text.split('/').all(is_component)

@@ -123,7 +123,7 @@ fn an_error_names_queue_and_key_but_not_the_value() {
             &["''", "'-x'", "'a..b'", "'a b'", "'a/'", "'.a'", "'a.lock'", "'a*'", "'a@{1}'", "'refs/heads/a'", "1"],
         ),
         ("promote", &["'green'", "'refs/green'", "'refs/heads/a:b'", "'refs/heads/main'"]),
-        ("repository", &["'web'", "'a//c'", "'../b'"]),
+        ("repository", &["''", "'a//c'", "'../b'"]),
         ("runner", &["'hush'", "true"]),
         ("max_concurrent", &["0", "101", "'hush'"]),
         ("deadline_s", &["0", "604801"]),

@@ -23,6 +23,7 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::repositories::all::Repositories;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::queues::Queues;
@@ -183,7 +184,9 @@ impl History {
 
     pub(super) async fn ask(&self, indexes: &Indexes, text: &str) -> Option<Whereabouts> {
         let Self { tenant, consensus, projections, queues, .. } = self;
-        answer(&Lookup { tenant, consensus, projections, queues, indexes }, text).await.unwrap()
+        answer(&Lookup::new(tenant, consensus, projections, &Repositories::of_queues(queues), indexes), text)
+            .await
+            .unwrap()
     }
 
     pub(super) async fn apply(&mut self, operation: Operation) {
@@ -270,10 +273,13 @@ impl History {
 
     async fn merge(&mut self, number: u64, queue: usize, style: Style) {
         let is_first = !self.first_merges.contains_key(&number);
+        // A pull request keeps its title. With another one, it would be another pull request with the same number.
+        let mut earlier =
+            self.intents.values().filter(|intent| intent.number == number).filter_map(|intent| intent.style);
+        let style = earlier.find(|earlier| *earlier != Style::Rebase).unwrap_or(style);
         let title = match style {
             _ if self.merged(number, queue).is_some() => return,
-            Style::Squash if is_first => format!("Change {number} (#{number})"),
-            Style::Squash => format!("Change {number} (#{number}) (#{})", 100 + self.operations),
+            Style::Squash => format!("Change {number} (#{number})"),
             Style::MergeCommit => format!("Merge pull request #{number} from acme/topic"),
             Style::Rebase if is_first => format!("Change {number}"),
             Style::Rebase => return,

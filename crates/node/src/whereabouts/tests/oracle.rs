@@ -45,6 +45,10 @@ impl Summary {
         self.steps.push(format!("{kind} {state} {name} {detail:.7}"));
     }
 
+    fn runs_somewhere(&self) -> bool {
+        self.steps.iter().any(|step| step.starts_with("running running"))
+    }
+
     /// The first call counts.
     fn wait_for(&mut self, kind: &str, name: &str) {
         self.waiting_for.get_or_insert_with(|| format!("{kind} {name}"));
@@ -199,7 +203,9 @@ impl<'a> Oracle<'a> {
         }
         let not_green = add_landings(&landings, &mut summary);
         let elsewhere = self.add_delivery(&landings, merge, &mut summary);
-        not_green.into_iter().for_each(|queue| summary.wait_for("validation", queue));
+        if !summary.runs_somewhere() {
+            not_green.into_iter().for_each(|queue| summary.wait_for("validation", queue));
+        }
         elsewhere.into_iter().for_each(|environment| summary.wait_for("environment", environment));
         summary
     }
@@ -245,13 +251,20 @@ impl<'a> Oracle<'a> {
         if !landings.is_empty() && visible().next().is_some() && names.is_empty() && !runs_somewhere {
             summary.wait_for("package", "");
         }
+        let is_overtaken = |need: &mut String| {
+            need.starts_with("validation")
+                || self.environments.values().all(|digits| contains(digits) || landings.is_empty())
+        };
+        summary.waiting_for.take_if(|need| runs_somewhere && is_overtaken(need));
         let mut elsewhere = Vec::new();
         for (name, digits) in &self.environments {
             match places(digits).into_iter().map(|(_, behind)| behind).min() {
                 _ if contains(digits) => summary.add("running", "running", name, digits),
                 _ if landings.is_empty() => {}
                 None => {
-                    summary.add("running", "unknown", name, digits);
+                    let mut known = self.branches.values().flat_map(|branch| &branch.line);
+                    let is_known = known.any(|id| id.as_str().starts_with(digits.as_str()));
+                    summary.add("running", if is_known { "behind" } else { "unknown" }, name, digits);
                     elsewhere.push(name.as_str());
                 }
                 Some(behind) => {

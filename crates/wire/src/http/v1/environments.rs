@@ -15,6 +15,7 @@ pub struct PutEnvironment {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifest_digest: Option<String>,
     /// A commit whose build is not a package: 7 or more digits of its id, best with its repository, as `acme/web@4f1c2e9`.
+    /// Or a tag, as `acme/web@v1.4.2`: the commit that it has now is stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 256)]
     pub commit: Option<String>,

@@ -66,14 +66,22 @@ open_enums! {
     /// The kind of a step of a change, in their order.
     StepKind {
         AskedFor = "asked_for", Tracked = "tracked", Merged = "merged", Validated = "validated",
-        Packaged = "packaged", Running = "running",
+        Released = "released", Packaged = "packaged", Running = "running",
     }
     /// The state of a step of a change. Each kind of step has some of these.
     StepState {
         Frozen = "frozen", Draft = "draft", Open = "open", Closed = "closed", Merged = "merged",
         Reverted = "reverted", Green = "green", Red = "red", Building = "building", Waiting = "waiting",
         NeverChecked = "never_checked", Finalized = "finalized", Running = "running", Behind = "behind",
-        Unknown = "unknown",
+        Unknown = "unknown", Released = "released", PreRelease = "pre_release",
+    }
+    /// How a commit other than the change itself decides a step.
+    EvidenceKind {
+        Backport = "backport", Copy = "copy", Revert = "revert",
+    }
+    /// Whether a node can read a repository that it follows.
+    RepositoryState {
+        Reading = "reading", Ready = "ready", Failing = "failing",
     }
     /// The kind of thing that a change waits for.
     WaitKind {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{MatchKind, StepKind, StepState, WaitKind, typed_fields};
+use super::states::{EvidenceKind, MatchKind, StepKind, StepState, WaitKind, typed_fields};
 
 /// How far a change has come, and what it waits for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -29,23 +29,44 @@ pub struct Whereabouts {
     pub staleness_ms: Option<u64>,
     /// Whether the node has no contact with a quorum, and so answers with what it has.
     pub cut_off: bool,
+    /// Set while a repository of the answer cannot be read, or is read for the first time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_history: Option<StaleHistory>,
+}
+
+/// A repository whose newest commits may be missing from an answer.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StaleHistory {
+    /// Its name, if it has one.
+    #[schema(required = true, example = "acme/web")]
+    pub repository: Option<String>,
+    /// Why it cannot be read; `null` during the first reading.
+    #[schema(required = true)]
+    pub error: Option<String>,
+    /// When the last fetch that succeeded began; `null` if none has.
+    #[schema(required = true)]
+    pub fetched_at: Option<String>,
+    /// How many milliseconds ago that was.
+    #[schema(required = true)]
+    pub age_ms: Option<u64>,
 }
 
 /// One step of a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhereStep {
-    /// `asked_for`, `tracked`, `merged`, `validated`, `packaged` or `running`.
+    /// `asked_for`, `tracked`, `merged`, `validated`, `released`, `packaged` or `running`.
     #[schema(value_type = StepKind)]
     pub kind: String,
     /// By kind. `asked_for`: `frozen` or `draft`. `tracked`: the status of the artifact. `merged`: `open`, `closed`, `merged` or `reverted`.
-    /// `validated`: `green`, `red`, `building`, `waiting` or `never_checked`. `packaged`: `finalized` or `open`. `running`: `running`,
+    /// `validated`: `green`, `red`, `building`, `waiting` or `never_checked`. `released`: `released`, `pre_release`, or `reverted` for
+    /// a later tag in the release line of the step before it. `packaged`: `finalized` or `open`. `running`: `running`,
     /// `behind`, `reverted` or `unknown`.
     #[schema(value_type = StepState)]
     pub state: String,
     /// Since when it has this state, if that is known.
     #[schema(required = true)]
     pub at: Option<String>,
-    /// The directive, artifact, queue, package or environment.
+    /// The directive, artifact, queue, tag, package or environment. In a step `merged`: the queue if the branch has one, else the branch.
     #[schema(required = true)]
     pub name: Option<String>,
     /// The same in a few words, for people.
@@ -79,6 +100,35 @@ pub struct WhereStep {
     /// While the node is cut off, in steps with data of the ledger: how many milliseconds old that may be.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness_ms: Option<u64>,
+    /// The branch on which the change is merged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
+    /// The tag of the commit that runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tag: Option<String>,
+    /// The backport, copy or revert that decides the state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<Evidence>,
+    /// Why the state may be wrong, for people. `message` has it too, in parentheses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "may be reverted by #9")]
+    pub doubt: Option<String>,
+}
+
+/// A commit other than the change itself that decides the state of a step.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Evidence {
+    /// `backport`, `copy` or `revert`.
+    #[schema(value_type = EvidenceKind)]
+    pub kind: String,
+    /// The commit.
+    pub commit: String,
+    /// Its pull request, if it has one.
+    #[schema(required = true, example = "#9")]
+    pub pull_request: Option<String>,
+    /// The same in a few words, for people.
+    #[schema(example = "as backport #9")]
+    pub message: String,
 }
 
 /// The next thing that a change needs.
@@ -113,6 +163,7 @@ pub struct WhereMatch {
 
 typed_fields! {
     WhereStep.kind: StepKind;
+    Evidence.kind: EvidenceKind;
     WaitingFor.kind: WaitKind;
     WhereMatch.kind: MatchKind;
 }

@@ -1,0 +1,24 @@
+//! The repositories that a node follows. Each node fetches them itself, and keeps their history in memory.
+//!
+//! - `setup`: the repositories of a node, with their upstreams. `real_setup` makes them from the configured `options`, and a simulation
+//!   brings its own. `settings` reads the table of the configuration file.
+//! - `joining` makes one entry of all setups and queues of a repository. `all` has a `Followed` for each, and finds it by its name.
+//! - `followed` is what requests use. `schedule` says when to fetch, `fetching` does it, and `graph` builds the history.
+//! - `routes` is the HTTP API, and `metrics` has the metrics.
+
+pub(crate) mod all;
+pub(crate) mod fetching;
+pub(crate) mod followed;
+mod graph;
+mod joining;
+pub(crate) mod metrics;
+pub(crate) mod options;
+pub(crate) mod real_setup;
+pub(crate) mod routes;
+mod schedule;
+pub(crate) mod settings;
+mod setup;
+#[cfg(test)]
+mod tests;
+
+pub use setup::{RepositorySettings, RepositorySetup};

@@ -1,0 +1,115 @@
+//! The task that fetches a repository.
+
+use std::future::pending;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use plimsoll_scm::{ScmError, Upstream};
+use plimsoll_store::options::WallClock;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep_until};
+
+use super::all::Repositories;
+use super::followed::Followed;
+use super::graph::{Fetched, head_of};
+use crate::validation::queue_handle::QueueHandle;
+
+/// How many fetches a node runs at a time.
+const FETCHES_MAX: usize = 8;
+
+/// One task for each repository that has an upstream. They never end.
+pub(crate) fn tasks(
+    repositories: &Repositories,
+    wall_clock: &WallClock,
+) -> Vec<impl Future<Output = ()> + Send + use<>> {
+    let permits = Arc::new(Semaphore::new(FETCHES_MAX));
+    let fetcher = |followed: &Arc<Followed>| {
+        let (upstream, permits) = (followed.upstream.clone()?, Arc::clone(&permits));
+        Some(Fetcher { followed: Arc::clone(followed), upstream, permits, wall_clock: Arc::clone(wall_clock) })
+    };
+    repositories.all().filter_map(fetcher).map(Fetcher::run).collect()
+}
+
+struct Fetcher {
+    followed: Arc<Followed>,
+    upstream: Arc<dyn Upstream>,
+    permits: Arc<Semaphore>,
+    wall_clock: WallClock,
+}
+
+impl Fetcher {
+    async fn run(self) {
+        let watchers: Vec<_> = self.followed.queues.iter().map(|queue| self.watch(queue)).collect();
+        let rounds = async {
+            loop {
+                self.round().await;
+                self.until_due().await;
+            }
+        };
+        tokio::join!(biased; join_all(watchers), rounds);
+    }
+
+    /// A push that is reported to any node reaches all of them as a new head on the ledger.
+    async fn watch(&self, queue: &QueueHandle) {
+        let mut changes = queue.subscribe();
+        let mut known = head_of(queue).await.ok().flatten();
+        loop {
+            changes.next().await;
+            let Ok(head) = head_of(queue).await else { continue };
+            if head != known && head != self.followed.history().branch_head(&queue.settings.branch) {
+                self.followed.pushed();
+            }
+            known = head;
+        }
+    }
+
+    async fn until_due(&self) {
+        let mut schedule = self.followed.schedule.subscribe();
+        loop {
+            let due = schedule.borrow_and_update().due();
+            let wait = async {
+                match due {
+                    Some(due) if due <= Instant::now() => {}
+                    Some(due) => sleep_until(due).await,
+                    None => pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = wait => return,
+                _ = schedule.changed() => {}
+            }
+        }
+    }
+
+    async fn round(&self) {
+        let Followed { settings, label, schedule, .. } = &*self.followed;
+        let _permit = self.permits.acquire().await;
+        let start = ((self.wall_clock)(), Instant::now());
+        schedule.send_modify(|schedule| schedule.start(start.1));
+        let outcome = self.fetch().await.map(|()| start).map_err(|error| error.to_string());
+        let (tenant, was_failing) = (&settings.tenant, schedule.borrow().error.is_some());
+        match (&outcome, was_failing) {
+            (Err(error), false) => tracing::warn!(%tenant, repository = %label, %error, "a repository cannot be read"),
+            (Ok(_), true) => tracing::info!(%tenant, repository = %label, "a repository can be read again"),
+            _ => {}
+        }
+        schedule.send_modify(|schedule| schedule.finish(outcome, settings.poll, Instant::now()));
+    }
+
+    /// An error of the ledger does not fail it: requests meet that error themselves.
+    async fn fetch(&self) -> Result<(), ScmError> {
+        let Followed { queues, graph, schedule, .. } = &*self.followed;
+        // The fetch may miss a head that comes after this.
+        let heads = graph.heads().await.unwrap_or_else(|_| vec![None; queues.len()]);
+        schedule.send_modify(|schedule| schedule.heads = Some(heads.clone()));
+        let (base, is_afresh) = graph.base().await;
+        let published = match self.upstream.fetch(&base.refs, &base.commits).await? {
+            Some((refs, commits)) => graph.replace(Fetched { refs, commits }, &heads).await,
+            None if is_afresh => graph.replace(base, &heads).await,
+            None => graph.catch_up(&heads).await,
+        };
+        drop(published);
+        Ok(())
+    }
+}

@@ -1,0 +1,139 @@
+//! A node's handle to one repository: gives its history, and asks for fetches.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_domain::history::History;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_scm::Upstream;
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::RepositoryState;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+pub(crate) use super::graph::View;
+use super::graph::{Graph, Heads};
+use super::joining::Entry;
+use super::schedule::Schedule;
+use super::setup::RepositorySettings;
+use crate::validation::queue_handle::QueueHandle;
+
+/// How long a request waits for fetches in all.
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
+
+pub(crate) struct Followed {
+    pub(crate) settings: RepositorySettings,
+    pub(crate) name: Option<RepositoryName>,
+    /// By name.
+    pub(crate) queues: Vec<Arc<QueueHandle>>,
+    /// `None` if its history is only the lines of its queues.
+    pub(crate) upstream: Option<Arc<dyn Upstream>>,
+    /// Unique within the tenant: its name, or else that of its first queue.
+    pub(super) label: String,
+    pub(super) graph: Graph,
+    pub(super) schedule: watch::Sender<Schedule>,
+}
+
+/// How the fetches of a repository go.
+#[derive(Debug, Clone)]
+pub(crate) struct Status {
+    pub(crate) state: RepositoryState,
+    pub(crate) error: Option<String>,
+    /// The start of the latest fetch that has worked.
+    pub(crate) fetched_at: Option<UnixNanos>,
+    /// The time since then, on the steady clock.
+    pub(crate) age: Option<Duration>,
+}
+
+impl Followed {
+    pub(super) fn new(label: String, Entry { settings, name, upstream, queues, .. }: Entry) -> Self {
+        let graph = Graph::new(name.clone(), queues.clone(), &settings.tags);
+        Self { settings, name, queues, upstream, label, graph, schedule: watch::Sender::default() }
+    }
+
+    /// The history, with the current heads of the queues in it. Until `deadline`, it waits for the first reading, and for the fetch of a
+    /// new head: the ledger has only the titles of commits.
+    pub(crate) async fn view(&self, deadline: Instant) -> Result<View, LedgerError> {
+        if self.upstream.is_some() {
+            self.wait_for(1, deadline).await;
+        }
+        let heads = self.graph.heads().await?;
+        let snapshot = self.graph.snapshot();
+        if snapshot.heads == heads {
+            return Ok(snapshot);
+        }
+        if self.status().state == RepositoryState::Ready && self.is_ahead_of_git(&heads, &snapshot) {
+            let number = self.plan(|schedule| match &schedule.heads {
+                Some(before) if *before == heads => schedule.started,
+                _ => schedule.push(Instant::now()),
+            });
+            self.wait_for(number, deadline).await;
+        }
+        self.graph.catch_up(&heads).await
+    }
+
+    /// The history as it was built last.
+    pub(crate) fn history(&self) -> Arc<History> {
+        self.graph.history()
+    }
+
+    /// Asks for a fetch, as a request has named something that may be new. Such fetches are rate-limited.
+    pub(crate) fn fetch_soon(&self) {
+        self.plan(|schedule| schedule.demand(Instant::now()));
+    }
+
+    /// The same, and waits until `deadline` if that fetch may start now or another is running. Returns whether it has waited.
+    pub(crate) async fn fetch_missing(&self, deadline: Instant) -> bool {
+        let number = self.plan(|schedule| schedule.demand(Instant::now()));
+        let Some(number) = number.filter(|_| self.upstream.is_some()) else { return false };
+        self.wait_for(number, deadline).await;
+        true
+    }
+
+    /// Fetches at once, as a ref is known to have changed.
+    pub(crate) fn pushed(&self) {
+        self.plan(|schedule| schedule.push(Instant::now()));
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        let schedule = self.schedule.borrow();
+        let state = if schedule.error.is_some() {
+            RepositoryState::Failing
+        } else if self.upstream.is_some() && schedule.fetched.is_none() {
+            RepositoryState::Reading
+        } else {
+            RepositoryState::Ready
+        };
+        let (fetched_at, start) = schedule.fetched.unzip();
+        Status { state, error: schedule.error.clone(), fetched_at, age: start.map(|start| start.elapsed()) }
+    }
+
+    /// Whether a queue has moved to a commit that is not the tip of its branch as it was fetched.
+    fn is_ahead_of_git(&self, heads: &Heads, snapshot: &View) -> bool {
+        let mut queues = self.queues.iter().zip(heads).zip(&snapshot.heads);
+        self.upstream.is_some()
+            && queues.any(|((queue, head), known)| {
+                head != known && *head != snapshot.history.branch_head(&queue.settings.branch)
+            })
+    }
+
+    /// Changes the schedule, and wakes the task if the next fetch is due at another time then.
+    fn plan<Value: Default>(&self, change: impl FnOnce(&mut Schedule) -> Value) -> Value {
+        let mut value = Value::default();
+        self.schedule.send_if_modified(|schedule| {
+            let before = schedule.due();
+            value = change(schedule);
+            schedule.due() != before
+        });
+        value
+    }
+
+    /// Waits until the fetch with this number has ended.
+    async fn wait_for(&self, number: u64, deadline: Instant) {
+        if self.schedule.borrow().finished < number {
+            let mut schedule = self.schedule.subscribe();
+            drop(timeout_at(deadline, schedule.wait_for(|schedule| schedule.finished >= number)).await);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! `GET /repositories`.
+
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1;
+use tokio::time::Instant;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::followed::{Followed, Status};
+use crate::app::App;
+use crate::http::access::Scope;
+use crate::http::documented_problems::OfListing;
+use crate::http::error::ApiError;
+use crate::http::extract::Query;
+use crate::http::page::{self, List, Paging};
+use crate::http::response::json;
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(list_repositories))
+}
+
+/// List the repositories
+///
+/// The repositories that this node follows, and how far it has read them. Each node fetches by itself, so another may answer differently.
+#[utoipa::path(
+    get,
+    path = "/repositories",
+    tag = "where",
+    params(Paging),
+    responses((status = 200, description = "A page of the list.", body = v1::RepositoryPage), OfListing),
+)]
+async fn list_repositories(app: App, head: Parts) -> Result<Response, ApiError> {
+    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
+    let Query(paging) = Query::<Paging>::of(&head.uri)?;
+    let after = paging.after(List::Repositories, |label| Some(label.to_owned()))?;
+    let all = app.repositories.of(&tenant);
+    let rest = &all[after.map_or(0, |after| all.partition_point(|followed| followed.label <= after))..];
+    let (shown, later) = rest.split_at(paging.limit().min(rest.len()));
+    let mut items = Vec::new();
+    for followed in shown {
+        items.push(describe(followed).await?);
+    }
+    let next = shown.last().filter(|_| !later.is_empty()).map(|last| page::encode(List::Repositories, &last.label));
+    Ok(json(&v1::RepositoryPage { items, next }))
+}
+
+async fn describe(followed: &Followed) -> Result<v1::Repository, ApiError> {
+    let Status { state, error, fetched_at, .. } = followed.status();
+    let history = match followed.upstream {
+        Some(_) => followed.history(),
+        // No task keeps it up to date.
+        None => followed.view(Instant::now()).await?.history,
+    };
+    Ok(v1::Repository {
+        name: followed.name.as_ref().map(|name| name.as_str().to_owned()),
+        state: state.name().to_owned(),
+        error,
+        commits: history.commit_count() as u64,
+        tags: history.tag_count() as u64,
+        fetched_at: fetched_at.map(UnixNanos::to_text),
+    })
+}

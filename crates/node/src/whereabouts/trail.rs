@@ -1,0 +1,138 @@
+//! Follows a change through the history of its repository, and puts what is found into words.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_domain::history::{Doubt, Finding, History, Presence, Reach, Vertex};
+use plimsoll_domain::ledger::directives::PullRequestState;
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::{Evidence, EvidenceKind, WhereStep};
+
+use super::change::{Change, number_of};
+use super::lookup::Lookup;
+use crate::repositories::followed::{Followed, View};
+
+/// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
+const REPORT_LEAD: Duration = Duration::from_secs(5);
+
+/// A change in one repository.
+pub(super) struct Trail<'a> {
+    pub(super) repository: &'a Arc<Followed>,
+    pub(super) history: Arc<History>,
+    /// Those of the repository's queues.
+    pub(super) heads: Vec<Option<CommitId>>,
+    pub(super) reach: Reach,
+}
+
+impl<'a> Trail<'a> {
+    /// One for each repository that has the change. Forks share their commits.
+    pub(super) async fn all_of(lookup: &Lookup<'a>, change: &Change) -> Result<Vec<Self>, LedgerError> {
+        let own = change.repository().and_then(|name| lookup.named(name));
+        let repositories = match (&change.asked_commit, own, &change.merge) {
+            (Some(asked), ..) => lookup.that_may_have(asked),
+            (None, Some(own), _) => vec![own],
+            // The id of a commit is enough where the name is not followed, as after a rename.
+            (None, None, Some(_)) => lookup.followed().iter().collect(),
+            (None, None, None) => Vec::new(),
+        };
+        let mut trails = Vec::new();
+        for repository in &repositories {
+            let View { history, heads } = lookup.view(repository).await?;
+            let reach = follow(&history, change, own.is_some());
+            trails.extend(reach.map(|reach| Self { repository, history, heads, reach }));
+        }
+        if trails.is_empty() {
+            match (&change.asked_commit, &change.merge, &change.record) {
+                (None, Some(merge), _) => {
+                    repositories.into_iter().for_each(|one| miss_if_newer(lookup, one, merge.reported_at));
+                }
+                // The state of the pull request is an answer, which is not worth a wait.
+                (None, None, Some(_)) => repositories.iter().for_each(|one| one.fetch_soon()),
+                _ => lookup.miss(repositories),
+            }
+        }
+        Ok(trails)
+    }
+
+    /// Gives a step the evidence and the doubt of a finding, in its fields and in its message.
+    pub(super) fn explain(&self, step: &mut WhereStep, finding: Finding) {
+        step.evidence = self.evidence(finding);
+        if let Some(evidence) = &step.evidence {
+            step.message = format!("{}, {}", step.message, evidence.message);
+        }
+        self.add_doubt(step, finding);
+    }
+
+    pub(super) fn add_doubt(&self, step: &mut WhereStep, finding: Finding) {
+        step.doubt = finding.doubt.map(|doubt| match doubt {
+            Doubt::MayBeReverted(by) => format!("may be reverted by {}", self.name(by)),
+            Doubt::PartlyReverted(by) => format!("partly reverted by {}", self.name(by)),
+            Doubt::PartlyCopied(by) => format!("partly copied by {}", self.name(by)),
+        });
+        if let Some(doubt) = &step.doubt {
+            step.message = format!("{} ({doubt})", step.message);
+        }
+    }
+
+    /// `None` if the change itself is the cause.
+    pub(super) fn evidence(&self, finding: Finding) -> Option<Evidence> {
+        let cause =
+            finding.cause.filter(|cause| self.history.with_merges(*cause).all(|one| one != self.reach.origin))?;
+        let (kind, words) = match (finding.presence, finding.has_original) {
+            (Presence::Absent, _) => return None,
+            (Presence::Reverted, _) => (EvidenceKind::Revert, "reverted by"),
+            (Presence::Present, false) if !self.history.is_in_default_branch(cause) => {
+                (EvidenceKind::Backport, "as backport")
+            }
+            (Presence::Present, false) => (EvidenceKind::Copy, "as"),
+            (Presence::Present, true)
+                if self.history.is_ancestor(self.reach.origin, cause) && finding.doubt.is_none() =>
+            {
+                (EvidenceKind::Copy, "reapplied by")
+            }
+            (Presence::Present, true) => return None,
+        };
+        Some(Evidence {
+            kind: kind.to_string(),
+            commit: self.history.id(cause).to_string(),
+            pull_request: self.pull_request(cause),
+            message: format!("{words} {}", self.name(cause)),
+        })
+    }
+
+    /// A merge further out would be that of a whole release.
+    fn pull_request(&self, commit: Vertex) -> Option<String> {
+        let number = self.history.with_merges(commit).take(2).find_map(|one| self.history.merged_with(one));
+        number.map(|number| number.to_string())
+    }
+
+    fn name(&self, commit: Vertex) -> String {
+        self.pull_request(commit).unwrap_or_else(|| self.history.id(commit).short().to_owned())
+    }
+}
+
+/// Asks for a fetch because of a reported commit, unless the last one was after the report: then git does not have it.
+pub(super) fn miss_if_newer<'a>(lookup: &Lookup<'a>, repository: &'a Arc<Followed>, reported_at: UnixNanos) {
+    if repository.status().fetched_at.is_none_or(|fetched_at| fetched_at.since(reported_at) < REPORT_LEAD) {
+        lookup.miss([repository]);
+    }
+}
+
+/// A reported merge commit goes before the numbers in messages. Those count only in the pull request's own repository.
+fn follow(history: &History, change: &Change, is_own: bool) -> Option<Reach> {
+    if let Some(asked) = &change.asked_commit {
+        return Some(history.follow_commit(history.find(asked.digits())?));
+    }
+    let reported = change.merge.as_ref().and_then(|merge| history.find(merge.commit.as_str()));
+    let Some(number) = change.pull_request.as_ref().and_then(number_of).filter(|_| is_own) else {
+        return Some(history.follow_commit(reported?));
+    };
+    // A commit from before the forge last saw the pull request open is of another one, as in a fork.
+    let open_at =
+        change.record.as_ref().filter(|record| record.state == PullRequestState::Open).and_then(|open| open.updated_at);
+    let by_message =
+        || history.merge_of(number).filter(|merge| open_at.is_none_or(|at| history.committed_at(*merge) >= at));
+    Some(history.follow_pull_request(number, reported.or_else(by_message)?))
+}

@@ -1,0 +1,55 @@
+//! The commit whose validation decides about a change in a queue.
+
+use plimsoll_domain::ledger::validation::{self, CommitId, LinePosition, Reason, RequestNumber};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::StepState;
+
+use crate::validation::queue_handle::{LocalState, QueueHandle};
+use crate::validation::views::first_green;
+
+pub(super) struct Validation {
+    pub(super) state: StepState,
+    pub(super) since: Option<UnixNanos>,
+    pub(super) commit: CommitId,
+    pub(super) request: Option<RequestNumber>,
+    pub(super) explanation: String,
+}
+
+/// Of the commits from a position on: the earliest green one, else the newest red one, else the next that will get a verdict, else the head.
+pub(super) fn validation(
+    handle: &QueueHandle,
+    state: &LocalState<'_>,
+    from: LinePosition,
+) -> Result<Option<Validation>, LedgerError> {
+    if let Some(green) = first_green(handle, from)? {
+        let since = Some(green.verdict.at);
+        let request = Some(green.verdict.request);
+        return Ok(Some(Validation {
+            state: StepState::Green,
+            since,
+            commit: green.commit,
+            request,
+            explanation: String::new(),
+        }));
+    }
+    let queue = state.queue()?.unwrap_or_default();
+    let red = queue.last_validated.clone().filter(|last| last.position >= from);
+    let mut candidates = Vec::from_iter(red.as_ref().map(|red| red.commit.clone()));
+    for request in state.known_requests(&[&queue.processing[..], &queue.waiting].concat())? {
+        if state.position(&request.commit)?.is_some_and(|position| position >= from) {
+            candidates.push(request.commit);
+        }
+    }
+    let Some(commit) = candidates.first().or(queue.head()).cloned() else { return Ok(None) };
+    let why = validation::why(state, &commit, None)?;
+    let since = why.request.as_ref().map(|request| request.state_since);
+    let (name, since) = match (why.reason, red) {
+        (Reason::Building, _) => (StepState::Building, since),
+        (Reason::Paused | Reason::WaitingForSlot | Reason::WaitingForRunner, _) => (StepState::Waiting, since),
+        (_, Some(red)) => (StepState::Red, Some(red.verdict.at)),
+        (_, None) => (StepState::NeverChecked, None),
+    };
+    let request = why.request.map(|request| request.number);
+    Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence }))
+}

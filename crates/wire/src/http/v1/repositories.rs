@@ -1,0 +1,41 @@
+//! The JSON of `GET /repositories`. Times are RFC 3339.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::states::{RepositoryState, typed_fields};
+
+/// A repository that a node follows, as that node has read it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Repository {
+    /// Its name; `null` for that of a queue without `repository`.
+    #[schema(required = true, example = "acme/web")]
+    pub name: Option<String>,
+    /// `reading` until the first fetch has ended, then `ready` or `failing`.
+    #[schema(value_type = RepositoryState)]
+    pub state: String,
+    /// Why it cannot be read.
+    #[schema(required = true)]
+    pub error: Option<String>,
+    /// How many of its commits the node knows.
+    pub commits: u64,
+    /// How many of its tags the node knows.
+    pub tags: u64,
+    /// When the last fetch that succeeded began; `null` if none has.
+    #[schema(required = true)]
+    pub fetched_at: Option<String>,
+}
+
+/// A page of repositories, by name.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RepositoryPage {
+    /// The repositories of this page.
+    pub items: Vec<Repository>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
+
+typed_fields! {
+    Repository.state: RepositoryState;
+}
