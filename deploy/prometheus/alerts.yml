@@ -357,6 +357,16 @@ groups:
           summary: "Split-brain: {{ $labels.instance }} has another ledger than a member of its cluster"
           section: docs/operate/troubleshooting.md#plimsollledgertwice
 
+      # Each node fetches for itself, so each has its own alert.
+      - alert: PlimsollRepositoryUnreadable
+        expr: plimsoll_repository_unreadable == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot read the repository {{ $labels.repository }} of {{ $labels.tenant }}: where misses new commits and tags"
+          section: docs/operate/troubleshooting.md#plimsollrepositoryunreadable
+
       # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollValidationHeadWaits
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_waiting_seconds) > 300
