@@ -52,9 +52,13 @@ impl<'a> Lease<'a> {
         }
     }
 
-    /// To be called before anything is deleted.
+    /// To be called before anything is deleted. A run that waits for its turn has a lease for a moment, which does not count.
     pub(super) async fn confirm(&self) -> Result<()> {
-        ensure!(self.is_alone().await?, "another backup has begun meanwhile");
+        let until = Instant::now() + HEARTBEAT;
+        while !self.is_alone().await? {
+            ensure!(Instant::now() < until, "another backup has begun meanwhile");
+            sleep(Duration::from_millis(100)).await;
+        }
         Ok(())
     }
 

@@ -66,6 +66,8 @@ pub(super) async fn save(
         }
         Location::Folder(_) | Location::Archive(_) => None,
     };
+    // The node's data may have changed while this run has waited for its turn, and the other run may have saved that.
+    let point = client.backup_point().await.unwrap_or(point);
     let run = Run { client: &client, destination, repository: &repository, lease: lease.as_ref(), options };
     let saved = run.until_stopped(&point, printer).await.map_err(|failure| match failure {
         Failure::Other(error) => Failure::Other(in_destination(error)),
