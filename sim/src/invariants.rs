@@ -12,6 +12,7 @@ pub mod keep;
 pub mod linear;
 pub mod once;
 pub mod private;
+pub(crate) mod reported;
 pub mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -147,7 +148,7 @@ pub fn is_retired(artifact: &str) -> bool {
 /// A property: the name of what was promised, and what breaks it.
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
-/// All of them but *live*, which is judged where a run does not come to its end, and *green*, which is judged for each validation queue.
+/// All of them but *live*, which is judged where a run does not come to its end, and *green* and *reported*, which need queues.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),

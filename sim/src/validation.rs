@@ -4,6 +4,7 @@
 //! random numbers, and its parts misbehave only while the scenario's faults last. A scenario without queues has none of this.
 
 mod ci_system;
+mod deploy_job;
 mod developer;
 mod git_link;
 mod git_server;
@@ -20,6 +21,7 @@ use plimsoll_node::repositories::{RepositorySettings, RepositorySetup};
 use plimsoll_node::validation::QueueSetup;
 
 use self::ci_system::CiSystem;
+pub(crate) use self::deploy_job::REPORTED_ENVIRONMENT;
 pub(crate) use self::git_link::GitLink;
 use self::git_server::GitServer;
 pub(crate) use self::queue::SimulatedQueue;
@@ -55,6 +57,11 @@ impl Queues {
 
     pub(crate) fn all(&self) -> [&SimulatedQueue; 2] {
         [&self.with_ci, &self.with_workers]
+    }
+
+    /// The queue whose commits are released.
+    pub(crate) fn released(&self) -> &SimulatedQueue {
+        &self.with_ci
     }
 
     /// Makes the git servers and the CI system. All nodes have to share the result of one call.

@@ -19,7 +19,7 @@ use turmoil::{Builder, Sim};
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, broken, green, is_retired};
+use crate::invariants::{Run, broken, green, is_retired, reported};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::trace::set_now;
@@ -197,6 +197,8 @@ fn judged(
     verdict.broken.append(&mut broken(&run));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
     verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
+    let of_reports = reported::broken(&run, &found.deployments).into_iter();
+    verdict.broken.extend(of_reports.map(|what| Broken { promise: "reported", what }));
     verdict.broken.extend(found.disagreements.into_iter().map(|what| Broken { promise: "converge", what }));
     for (id, posted) in &run.seen.posted {
         let posts = verdict.posts.entry(posted.region.clone()).or_default();

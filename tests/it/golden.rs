@@ -7,6 +7,7 @@ mod environments;
 mod grpc;
 mod ledger;
 mod packages;
+mod reports;
 mod validation;
 
 use std::env;

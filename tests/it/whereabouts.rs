@@ -1,9 +1,13 @@
 //! Where is my change? With real nodes, real git and the command line.
 
+mod backlog;
+mod deployments;
 mod environments;
 mod repositories;
 mod repositories_tags;
 mod team;
+mod verdicts;
+mod version_url;
 mod waiting;
 
 use plimsoll_tests::cluster::until;

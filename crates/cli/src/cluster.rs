@@ -2,6 +2,7 @@
 
 pub(crate) mod ledger;
 pub(crate) mod members;
+mod reports;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tls;

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{Deployment, Environment, PutEnvironment};
-use plimsoll_client::{Client, Consistency, PageQuery};
+use plimsoll_client::wire::http::v1::{Deployment, DeploymentReceipt, DeploymentReport, Environment};
+use plimsoll_client::{Client, CommitRef, Consistency, ImageRef, PageQuery, Recording};
 use serde_json::json;
 use tokio::time::timeout;
 
+use crate::checkout;
 use crate::failure::Failure;
 use crate::options::{ConsistencyArguments, PageArguments};
 use crate::printer::pagination::{Layout, print_pages};
@@ -21,9 +22,10 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The arguments of `deployed`.
 #[derive(Debug, Args)]
 pub(crate) struct DeployedArguments {
-    /// The digest or the id of a package. Or a commit or tag whose build is not a package, best as OWNER/REPO@COMMIT.
-    #[arg(value_name = "DIGEST|ID|COMMIT|TAG")]
-    what: String,
+    /// The digest or the id of a package. Or a commit or tag whose build is not a package, best as OWNER/REPO@COMMIT. Or an image,
+    /// as NAME:TAG. The default is the commit that is checked out here.
+    #[arg(value_name = "DIGEST|ID|COMMIT|TAG|IMAGE")]
+    what: Option<String>,
     /// The environment. It is created if it is new.
     #[arg(long, value_name = "ENVIRONMENT")]
     to: String,
@@ -33,6 +35,12 @@ pub(crate) struct DeployedArguments {
     /// Report only if the environment still has this version.
     #[arg(long, value_name = "VERSION")]
     if_match: Option<u64>,
+    /// When it was deployed, such as 2026-12-24T18:30:00Z. If something newer runs, the report only goes into the history.
+    #[arg(long, value_name = "TIME")]
+    at: Option<String>,
+    /// Succeed also without a quorum: the node keeps the report on its disk, and hands it on later.
+    #[arg(long, conflicts_with = "if_match")]
+    or_later: bool,
 }
 
 /// The arguments of `environment`.
@@ -57,35 +65,58 @@ pub(crate) async fn deployed(
     arguments: &DeployedArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let DeployedArguments { what, to, link, if_match } = arguments;
-    let mut put = PutEnvironment { url: link.clone(), ..PutEnvironment::default() };
-    let field = match what.trim() {
-        digest if digest.starts_with("blake3:") => &mut put.manifest_digest,
-        id if id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => &mut put.package_id,
-        _ => &mut put.commit,
+    let DeployedArguments { what, to, link, if_match, at, or_later } = arguments;
+    let what = checkout::named_or_checked_out(what.as_deref()).await?;
+    let mut report = DeploymentReport::default();
+    report.url.clone_from(link);
+    report.deployed_at.clone_from(at);
+    let field = match what.as_str() {
+        digest if digest.starts_with("blake3:") => &mut report.manifest_digest,
+        id if id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => &mut report.package_id,
+        image if image.contains(':') && ImageRef::parse(image).is_some() && CommitRef::parse(image).is_none() => {
+            &mut report.image
+        }
+        _ => &mut report.commit,
     };
-    *field = Some(what.trim().to_owned());
-    let environment = client.put_environment(to, &put, *if_match).await;
-    let environment = environment.map_err(Failure::request(format!("report that {to:?} runs {what}")))?;
-    if environment.current.commit.is_none() {
-        printer.remark("The subject of this package does not end in a commit, so `plimsoll where` cannot tell which changes it has.");
-    }
-    if environment.current.package_id.is_none()
-        && let Some(remark) = doubt_about_commit(what.trim(), environment.current.commit.as_deref().unwrap_or_default())
-    {
+    *field = Some(what.clone());
+    let recording =
+        if *or_later { Recording::NowOrLater } else { if_match.map_or(Recording::Now, Recording::IfVersion) };
+    let receipt = client.report_deployment(to, &report, recording).await;
+    let receipt = receipt.map_err(Failure::request(format!("report that {to:?} runs {what}")))?;
+    for remark in remarks(client, &what, &receipt).await {
         printer.remark(remark);
     }
-    if let Some(remark) = surprise(client, &environment).await {
-        printer.remark(remark);
-    }
-    if let Some(remark) = subject::remark(client, environment.current.commit.as_deref().unwrap_or_default()).await {
-        printer.remark(remark);
-    }
-    printer.answer(&environment, || {
-        let Deployment { package_name, commit, version, .. } = &environment.current;
-        let what: Vec<&str> = [package_name, commit].into_iter().flatten().map(String::as_str).collect();
-        format!("{to} runs {} (environment version {version})", what.join(" of "))
+    printer.answer(&receipt, || {
+        let Deployment { package_name, commit, image, version, pending, .. } = &receipt.environment.current;
+        let runs: Vec<&str> = [package_name, commit, image].into_iter().flatten().map(String::as_str).collect();
+        match (receipt.current, pending) {
+            (false, _) => format!("{what} is in the history of {to}, which has changed since that time"),
+            (true, true) => format!("{to} runs {} (pending)", runs.join(" of ")),
+            (true, false) => format!("{to} runs {} (environment version {version})", runs.join(" of ")),
+        }
     })
+}
+
+async fn remarks(client: &Client, what: &str, receipt: &DeploymentReceipt) -> Vec<String> {
+    let DeploymentReceipt { environment, current, warning } = receipt;
+    let Deployment { commit, package_id, pending, .. } = &environment.current;
+    let commit = commit.as_deref().unwrap_or_default();
+    let mut remarks = Vec::new();
+    let mut unlinked =
+        warning.as_ref().map(|cause| format!("`plimsoll where` cannot tell which changes this has: {cause}."));
+    if *pending {
+        remarks.push(
+            "The node has no quorum, and keeps the report on its disk. Other nodes show it once that is over."
+                .to_owned(),
+        );
+    } else if *current {
+        remarks.extend(doubt_about_commit(what, commit).filter(|_| package_id.is_none()).map(str::to_owned));
+        remarks.extend(surprise(client, environment).await);
+        // Older nodes send no warning.
+        unlinked = subject::remark(client, commit).await.or(unlinked);
+    }
+    remarks.extend(unlinked);
+    remarks
 }
 
 /// Bare hex digits that were taken for a commit may have been meant as the digest of a package.
@@ -166,7 +197,10 @@ fn details(Environment { name, current, retained_package_ids }: &Environment) ->
         ("package", package.map(|(name, id)| format!("{name} {id}"))),
         ("digest", current.manifest_digest.clone()),
         ("commit", current.commit.clone()),
+        ("image", current.image.clone()),
         ("url", current.url.clone()),
+        ("source", current.source.clone()),
+        ("pending", current.pending.then(|| "only this node has the report, until it has a quorum".to_owned())),
         ("since", Some(format!("{}, by {}", to_the_second(&current.deployed_at), current.deployed_by))),
         ("retains", Some(retained_package_ids.join(" ")).filter(|ids| !ids.is_empty())),
     ];
@@ -180,7 +214,7 @@ fn history_row(deployment: &Deployment) -> [String; 5] {
 }
 
 fn short_commit(deployment: &Deployment) -> String {
-    let commit = deployment.commit.as_deref().unwrap_or(NOTHING);
+    let Some(commit) = &deployment.commit else { return or_nothing(deployment.image.as_ref()) };
     commit
         .rsplit_once('@')
         .map_or_else(|| short(commit).to_owned(), |(repository, id)| format!("{repository}@{}", short(id)))

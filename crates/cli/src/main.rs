@@ -6,6 +6,7 @@
 mod arguments;
 mod backup;
 mod bench;
+mod checkout;
 mod cluster;
 mod commands;
 mod dev;

@@ -6,11 +6,12 @@ mod status;
 mod wait;
 mod worker;
 
-use plimsoll_client::wire::http::v1::{CommitState, PostIngest, PutQueue, ValidationWhy};
+use plimsoll_client::wire::http::v1::{Colour, CommitState, PostIngest, PutQueue, ValidationWhy, VerdictReport};
 use plimsoll_client::{Client, Consistency, PageQuery};
 
-use self::arguments::QueueArgument;
 pub(crate) use self::arguments::ValidationCommand;
+use self::arguments::{QueueArgument, ReportArguments};
+use crate::checkout;
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer, shell_word};
 
@@ -36,6 +37,7 @@ pub(crate) async fn run(client: &Client, command: &ValidationCommand, printer: &
         ValidationCommand::Ingest { queue, force_full } => {
             ingest(client, &queue.resolve(client).await?, &PostIngest { force_full: *force_full }, printer).await
         }
+        ValidationCommand::Report(arguments) => report(client, arguments, printer).await,
         ValidationCommand::Worker(arguments) => worker::run(client, arguments, printer).await,
         ValidationCommand::Pause { queue } => put(client, queue, &PutQueue { paused: true }, printer).await,
         ValidationCommand::Resume { queue } => put(client, queue, &PutQueue { paused: false }, printer).await,
@@ -81,6 +83,18 @@ async fn why(
 fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
     let request = why.request.as_ref().filter(|_| why.log.is_some() && why.reason() != CommitState::Green)?;
     Some(format!("  See the log: plimsoll validation log {} --request {}", shell_word(queue), request.number))
+}
+
+async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let ReportArguments { queue, colour, commit, link, at } = arguments;
+    let commit = checkout::named_or_checked_out(commit.as_deref()).await?;
+    let queue = queue.resolve(client).await?;
+    let mut report = VerdictReport::new(&commit, Colour::of(colour));
+    report.link.clone_from(link);
+    report.finished_at.clone_from(at);
+    let why = client.report_verdict(&queue, &report).await;
+    let why = why.map_err(Failure::request(format!("report {commit} to {queue:?}")))?;
+    printer.answer(&why, || why.message.as_str())
 }
 
 async fn ingest(client: &Client, queue: &str, options: &PostIngest, printer: &mut Printer) -> Result<(), Failure> {

@@ -103,7 +103,7 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
         _ if goal::is_withdrawn(&answer) => Err(Failure::Withdrawn { detail }),
         _ if is_red => Err(Failure::Red { detail }),
         // Its first deployment may be on the way.
-        Goal::Running(name) if is_unknown(client, name).await => {
+        Goal::Running(name) if goal.steps(&answer).next().is_none() && is_unknown(client, name).await => {
             Ok(Gate::Closed(format!("there is no environment {name} yet")))
         }
         _ => Ok(Gate::Closed(match &answer.stale_history {

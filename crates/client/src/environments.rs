@@ -1,13 +1,28 @@
 //! Environments: which package or commit runs where, and what ran before.
 
-use http::Method;
-use plimsoll_wire::http::v1::{DeploymentPage, Environment, EnvironmentPage, PutEnvironment};
+use http::{HeaderValue, Method};
+use plimsoll_wire::http::v1::{
+    DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
+};
 
 use crate::call::{Call, Client, no_content};
 use crate::directives::{Consistency, VersionPrecondition};
 use crate::endpoint::push_segment;
 use crate::error::Error;
 use crate::projections::PageQuery;
+
+/// When the report of a deployment is recorded.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Recording {
+    /// At once, which needs a quorum.
+    #[default]
+    Now,
+    /// At once, and only if the environment has this version.
+    IfVersion(u64),
+    /// A node without a quorum keeps the report, and hands it on later. The receipt then says `pending`.
+    NowOrLater,
+}
 
 impl Client {
     /// A page of the environments, by name.
@@ -54,6 +69,24 @@ impl Client {
         if_version: Option<u64>,
     ) -> Result<Environment, Error> {
         self.call_json(&self.write(Method::PUT, &environment_path(name)?, put, precondition(if_version))).await
+    }
+
+    /// Like [`Client::put_environment`], for a report that may have a time or an image, or may wait for a quorum.
+    ///
+    /// # Errors
+    /// The same, and `upgrade-needed` for a time while a member runs an older release.
+    pub async fn report_deployment(
+        &self,
+        name: &str,
+        report: &DeploymentReport,
+        recording: Recording,
+    ) -> Result<DeploymentReceipt, Error> {
+        let if_version = if let Recording::IfVersion(version) = recording { Some(version) } else { None };
+        let mut call = self.write(Method::PUT, &environment_path(name)?, report, precondition(if_version));
+        if recording == Recording::NowOrLater {
+            call.headers.insert("prefer", HeaderValue::from_static("respond-async"));
+        }
+        self.call_json(&call).await
     }
 
     /// Deletes an environment. Its history stays.

@@ -82,6 +82,7 @@ pub use connect::{Connect, Connecting, Connection, Tcp};
 pub use directives::{Consistency, VersionPrecondition};
 pub use endpoint_choice::ENDPOINTS_MAX;
 pub use endpoint_pool::{Switch, SwitchReason};
+pub use environments::Recording;
 pub use error::{Cause, ConfigError, Error, Outcome, TransportError};
 pub use events::EventQuery;
 pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
@@ -94,7 +95,7 @@ pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
-pub use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
+pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
 pub use plimsoll_wire as wire;
 pub use post::{PostOptions, Posted, Precondition};
 pub use projections::{CursorQuery, CursorState, PageQuery};

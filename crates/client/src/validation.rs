@@ -10,7 +10,7 @@ use std::time::Duration;
 use http::Method;
 use plimsoll_wire::http::v1::{
     GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, ValidationCommit, ValidationCommitPage, ValidationQueue,
-    ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy,
+    ValidationQueuePage, ValidationRequest, ValidationRequestPage, ValidationWhy, VerdictReport,
 };
 
 pub use self::worker::draw_lease_secret;
@@ -61,6 +61,16 @@ impl Client {
     pub async fn ingest_head(&self, queue: &str, options: &PostIngest) -> Result<Ingested, Error> {
         let path = queue_path(queue)? + "/ingest";
         let call = self.write(Method::POST, &path, options, VersionPrecondition::NotReplaced);
+        self.call_json(&Call { takes: SLOW_WRITE_TIME, ..call }).await
+    }
+
+    /// Reports the verdict of your own CI to a queue with the runner `external`. Returns the state of the commit afterwards.
+    ///
+    /// # Errors
+    /// `not-found`, `other-runner`, or the retries are exhausted.
+    pub async fn report_verdict(&self, queue: &str, report: &VerdictReport) -> Result<ValidationWhy, Error> {
+        let call =
+            self.write(Method::POST, &(queue_path(queue)? + "/reports"), report, VersionPrecondition::NotReplaced);
         self.call_json(&Call { takes: SLOW_WRITE_TIME, ..call }).await
     }
 

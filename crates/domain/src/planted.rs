@@ -112,6 +112,10 @@ bugs! {
     RedRebuilt = "red-rebuilt",
     /// A build is started again if the answer of the CI system was lost. Breaks *green*.
     BuildStartedTwice = "build-started-twice",
+    /// A report that a node without a quorum has accepted is only in its memory. Breaks *reported*.
+    BacklogInMemory = "backlog-in-memory",
+    /// Such a report counts from when it reaches the ledger. Breaks *reported*.
+    BacklogLosesTime = "backlog-loses-time",
 }
 
 impl fmt::Display for Bug {

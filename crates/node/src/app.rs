@@ -13,6 +13,7 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::ledger::Actor;
+use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::{FreeBytes, WallClock};
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
@@ -20,6 +21,8 @@ use tokio::sync::watch;
 
 use crate::cluster::own_program::OwnProgram;
 use crate::directives::comparison_cache::ComparisonCache;
+use crate::environments::settings::ConfiguredEnvironments;
+use crate::environments::view::Environments;
 use crate::forges::github::GithubOptions;
 use crate::http::access::{Access, Caller, Scope};
 use crate::http::body_memory::BodyMemory;
@@ -31,6 +34,8 @@ use crate::packages::PackageOptions;
 use crate::packages::file_quota::FileQuota;
 use crate::packages::upload_joins::UploadJoins;
 use crate::packages::upload_leases::UploadLeases;
+use crate::reports::backlog::Backlog;
+use crate::reports::sources::Sources;
 use crate::repositories::all::Repositories;
 use crate::validation::queues::Queues;
 use crate::whereabouts::lookup::Indexes;
@@ -67,6 +72,9 @@ pub(crate) struct Inner {
     pub(crate) packages: PackageOptions,
     pub(crate) queues: Queues,
     pub(crate) repositories: Repositories,
+    pub(crate) configured_environments: ConfiguredEnvironments,
+    pub(crate) backlog: Arc<Backlog>,
+    pub(crate) sources: Sources,
     pub(crate) indexes: Indexes,
     pub(crate) metrics: Metrics,
     /// Becomes true when the node stops: long answers (waits, event streams, batches) end then.
@@ -121,6 +129,15 @@ impl App {
     /// The handle with which the console reads the API. Its reads pass the rate limit, which the console applies once for each page.
     pub(crate) fn for_console(&self, sessions: Arc<Access>) -> Self {
         Self { inner: Arc::clone(&self.inner), sessions: Some(sessions) }
+    }
+
+    /// A tenant's environments as this node shows them now.
+    pub(crate) fn environments<'a>(
+        &'a self,
+        ledger: &'a Consensus,
+        tenant: &'a TenantId,
+    ) -> Result<Environments<'a>, LedgerError> {
+        Environments::new(ledger, tenant, &self.configured_environments, &self.repositories, &self.backlog.of(tenant))
     }
 
     /// Whether balancers are being told that the node stops.
@@ -202,6 +219,9 @@ mod fixture {
             let (projections, writer) = Projections::open(Arc::new(Memory::new()), identity, &options).unwrap();
             let token: crate::http::access::BearerToken = "default:secret".parse().unwrap();
             let app = Self::new(Inner {
+                configured_environments: ConfiguredEnvironments::default(),
+                backlog: Backlog::open(&projections).unwrap(),
+                sources: Sources::default(),
                 projections,
                 region: Region::parse("default").unwrap(),
                 wall_clock: Arc::clone(&options.wall_clock),

@@ -1,4 +1,14 @@
 //! Environments: which package or commit runs where. The rules are in `plimsoll_domain::ledger::environments`.
+//!
+//! - `routes` reads and deletes them, and `deploying` takes reports. `reported_commit` and `reported_image` find the commit of one.
+//! - `view` is what all readers use: the ledger, with the reports that wait in this node's backlog.
+//! - `settings` reads `[[environments]]`. They give an `order`, and a `version_url` to poll.
 
+mod deploying;
+pub(crate) mod order;
 mod reported_commit;
+mod reported_image;
 pub(crate) mod routes;
+pub(crate) mod settings;
+pub(crate) mod version_url;
+pub(crate) mod view;

@@ -35,6 +35,7 @@ mod node_options;
 pub mod packages;
 pub mod platform;
 mod projections;
+mod reports;
 pub mod repositories;
 mod routes;
 mod running_node;

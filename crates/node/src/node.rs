@@ -10,6 +10,7 @@ use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_store::StoredIdentity;
+use plimsoll_store::format::FormatError;
 use plimsoll_store::options::{Options, WallClock};
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
@@ -23,9 +24,12 @@ use crate::http::server::{self, Server};
 use crate::metrics::Metrics;
 use crate::platform::{Listener, Platform};
 use crate::projections::purging;
+use crate::reports::backlog::Backlog;
+use crate::reports::sources::Sources;
 use crate::routes;
 use crate::tasks::background::{
-    Background, start_github, start_indexes, start_packages, start_repositories, start_validation, watch_disk,
+    Background, start_github, start_indexes, start_packages, start_reports, start_repositories, start_validation,
+    watch_disk,
 };
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
@@ -53,6 +57,7 @@ impl Node {
     }
 
     /// Starts a node that also validates branches and follows repositories.
+    #[expect(clippy::too_many_lines, reason = "most lines name one part of the node each")]
     pub async fn start_with(
         options: NodeOptions,
         platform: Platform,
@@ -93,6 +98,9 @@ impl Node {
             packages: options.packages,
             repositories: start_repositories(&mut background, &validation, &queues, &platform.wall_clock),
             queues,
+            configured_environments: validation.environments,
+            backlog: Backlog::open(&projections).map_err(FormatError::Read)?,
+            sources: Sources::default(),
             indexes: start_indexes(&mut background, &projections),
             metrics: Metrics::new(identity.node, routes::measured(&description)).with_webhooks(validation.webhooks),
             draining: Arc::default(),
@@ -102,6 +110,7 @@ impl Node {
             reserve_bytes: options.reserve_bytes,
             requests: RequestState::default(),
         });
+        start_reports(&mut background, &app, platform.github.as_ref());
         start_github(&mut background, &app, identity.node, (platform.github, &platform.wall_clock));
         let api = routes::api(router, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };

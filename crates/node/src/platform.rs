@@ -104,7 +104,7 @@ pub struct Platform {
     pub https: Option<Arc<Https>>,
     /// The network for peers; `None` for a single node.
     pub peers: Option<Network>,
-    /// Connects to GitHub; `None` turns polling off.
+    /// Connects to forges, and to URLs that show a version; `None` turns polling off.
     pub github: Option<Arc<dyn Connector>>,
     /// The directory of the engine, kept locked as long as the node runs; `None` for an engine without one.
     pub directory: Option<Directory>,

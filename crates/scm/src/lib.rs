@@ -28,6 +28,6 @@ pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
 pub use full_mirror::GitUpstream;
-pub use local_clone::{LocalClone, clone_at};
+pub use local_clone::{LocalClone, checked_out_at, clone_at};
 pub use repository::{Repository, ScmError};
 pub use upstream::Upstream;

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use plimsoll_domain::ledger::validation::CommitId;
+
 use crate::command::GitCommand;
 use crate::location::{Transport, without_credentials};
 
@@ -25,6 +27,11 @@ pub async fn clone_at(path: &str) -> Option<LocalClone> {
     };
     let origin = ask(path, "config", &["--local", "--get", "remote.origin.url"]).await;
     Some(LocalClone { root: root.into(), origin: origin.as_deref().map(without_credentials) })
+}
+
+/// The commit that is checked out in the repository at or above `path`.
+pub async fn checked_out_at(path: &str) -> Option<CommitId> {
+    CommitId::parse(&ask(path, "rev-parse", &["--verify", "HEAD"]).await?).ok()
 }
 
 async fn ask(folder: &str, subcommand: &'static str, arguments: &[&str]) -> Option<String> {

@@ -15,6 +15,7 @@
 //! | 9 | validation queues: their commands and events, and the renewal of leases |
 //! | 10 | the commands and events of environments, and of the commits that merge pull requests |
 //! | 11 | the event that begins an epoch |
+//! | 12 | reports from outside: deployments with a time, and the results of checks |
 
 pub mod blobs;
 pub mod ledger;
@@ -28,7 +29,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 11;
+pub const NEWEST: u16 = 12;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -53,6 +54,9 @@ pub const HAS_ENVIRONMENTS: u16 = 10;
 
 /// From this version on nodes know epochs, and so numbers with gaps.
 pub const HAS_EPOCHS: u16 = 11;
+
+/// From this version on nodes know deployments with a time, and the results of checks.
+pub const HAS_REPORTS: u16 = 12;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

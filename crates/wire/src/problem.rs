@@ -158,8 +158,8 @@ kinds! {
     UploadEnded = "upload-ended", 409, "The upload has ended";
     /// The lease has expired, or its secret is wrong. Stop the build: its result no longer counts.
     LeaseLost = "lease-lost", 409, "The worker does not hold the lease";
-    /// The queue has another runner than `worker`.
-    OtherRunner = "other-runner", 409, "The queue is not built by workers";
+    /// Workers need the runner `worker`, reports need `external`, and an ingest needs any but `external`.
+    OtherRunner = "other-runner", 409, "The queue has another runner";
     /// `force_full` is not possible while the head is being built, or while 100 forced requests wait.
     CannotForce = "cannot-force", 409, "A full build cannot be forced now";
     /// The branch of the queue was deleted, or its name in the configuration is wrong.

@@ -83,7 +83,7 @@ fn configuration() -> Configuration<bincode::config::LittleEndian, bincode::conf
     bincode::config::standard().with_limit::<BODY_BYTES_MAX>()
 }
 
-fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
     let mut value = Vec::with_capacity(RECORD_BYTES_USUAL);
     value.extend([FORMAT_BINCODE_2, schema]);
     bincode::serde::encode_into_std_write(body, &mut value, configuration())
@@ -109,7 +109,7 @@ fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError>
     Ok(body)
 }
 
-fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {
+pub(crate) fn decode<Body: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Body, RecordError> {
     let body = body_of(FORMAT_BINCODE_2, schema, value)?;
     let (record, used) = bincode::serde::decode_from_slice(body, configuration())?;
     if used < body.len() {

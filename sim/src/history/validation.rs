@@ -23,6 +23,8 @@ pub(crate) struct QueueHistory {
     /// How many ingests were sent with `force_full`, whatever their outcome.
     pub(crate) forced_ingests: usize,
     pub(crate) reads: Vec<QueueRead>,
+    /// The reports of its deploy job, oldest first.
+    pub(crate) reports: Vec<AcceptedReport>,
     /// What the nodes show at the end.
     pub(crate) copies: Vec<QueueCopy>,
 }
@@ -110,4 +112,14 @@ impl QueueCopy {
     pub(crate) fn requests_for(&self, commit: &str) -> impl DoubleEndedIterator<Item = &ValidationRequest> {
         self.requests.values().filter(move |request| request.commit == commit)
     }
+}
+
+/// The report of a deployment that a node has accepted.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct AcceptedReport {
+    pub(crate) commit: String,
+    /// The node that has put it into its backlog, if there was no quorum.
+    pub(crate) kept_by: Option<u8>,
+    pub(crate) asked_at: Duration,
+    pub(crate) answered_at: Duration,
 }

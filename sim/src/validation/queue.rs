@@ -33,7 +33,7 @@ pub(crate) struct SimulatedQueue {
     pub(super) limits: QueueLimits,
     pub(super) plan: Arc<Plan>,
     pub(super) repository: FakeRepository,
-    weather: Weather,
+    pub(super) weather: Weather,
     history: Mutex<QueueHistory>,
     rng: Mutex<StdRng>,
 }

@@ -7,6 +7,7 @@ use rand::RngExt as _;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::deploy_job;
 use super::developer::repeat;
 use super::queue::{BRANCH, SimulatedQueue};
 use crate::workload::LASTING;
@@ -19,7 +20,12 @@ const ENVIRONMENTS: u32 = 3;
 pub(super) async fn run(queue: &SimulatedQueue) {
     if queue.plan.scenario.has_releases() {
         sleep(queue.plan.scenario.workload.after).await;
-        tokio::join!(repeat(queue, 0..2_000, merge), repeat(queue, 0..3_000, release), repeat(queue, 0..500, ask));
+        tokio::join!(
+            repeat(queue, 0..2_000, merge),
+            repeat(queue, 0..3_000, release),
+            repeat(queue, 0..500, ask),
+            repeat(queue, 0..1_000, deploy_job::report)
+        );
     }
 }
 

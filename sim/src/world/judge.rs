@@ -1,6 +1,7 @@
 //! The judge waits until the storm is over, nothing is posted any more, and all nodes are ready and equal; sees that each takes a
 //! write; and writes down what they show.
 
+mod deployments;
 mod pulling;
 mod queues;
 mod whereabouts;
@@ -19,6 +20,7 @@ use crate::history::ledger::{LedgerCopy, Written};
 use crate::history::validation::QueueHistory;
 use crate::history::{History, Outcome, Try};
 use crate::host::Host;
+use crate::invariants::reported::Deployments;
 use crate::invariants::{Artifact, Copy, VisibleTransition};
 use crate::net::Weather;
 use crate::plan::Plan;
@@ -46,6 +48,7 @@ pub(super) struct Found {
     pub(super) is_recovered: bool,
     /// The validation queues.
     pub(super) queues: Vec<QueueHistory>,
+    pub(super) deployments: Deployments,
     /// The pull requests of which nodes tell differently where they are.
     pub(super) disagreements: Vec<String>,
     /// See [`crate::verdict::Verdict::converged`].
@@ -294,6 +297,7 @@ impl Judge {
             }
         }
         self.settle_queues().await?;
+        self.settle_deployments().await?;
         let copies = timeout(self.plan.scenario.calm, self.ledgers_at_rest()).await;
         let copies = copies.context("the nodes do not come to the same number of events")??;
         self.find(|found| found.ledgers = copies);

@@ -9,7 +9,7 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 35] = [
+const FOUND: [(&str, &[&str], &str); 37] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
@@ -45,6 +45,8 @@ const FOUND: [(&str, &[&str], &str); 35] = [
     ("green-moves-back", &["validation", "--seed", "5"], "green"),
     ("red-rebuilt", &["validation", "--seed", "8"], "green"),
     ("build-started-twice", &["validation", "--seed", "1"], "green"),
+    ("backlog-in-memory", &["where", "--seed", "1"], "reported"),
+    ("backlog-loses-time", &["where", "--seed", "1"], "reported"),
 ];
 
 #[test]

@@ -25,15 +25,21 @@ fn story() -> Vec<(&'static str, CommandBody)> {
     let merge =
         directives::Command::RecordMerge { url: pull_request, commit: CommitId::parse(&"4f".repeat(20)).unwrap() };
     let (url, commit) = (EnvironmentUrl::parse("https://eu.example").ok(), Subject::parse("acme/web@4f4f4f4").unwrap());
-    let package =
-        Command::Deploy { name: production, target: Target::Package(PACKAGE), url, expected: Expected::Absent };
+    let package = Command::Deploy {
+        name: production,
+        target: Target::Package(PACKAGE),
+        url,
+        expected: Expected::Absent,
+        timing: None,
+    };
     let commit = Command::Deploy {
         name: preview.clone(),
         target: Target::Commit(commit),
         url: None,
         expected: Expected::Unsaid,
+        timing: None,
     };
-    let delete = Command::Delete { name: preview, expected: Expected::OneOf(vec![Version::new(5)]) };
+    let delete = Command::Delete { name: preview, expected: Expected::OneOf(vec![Version::new(5)]), keeps_time: false };
     vec![("merge", merge.into()), ("package", package.into()), ("commit", commit.into()), ("deleted", delete.into())]
 }
 

@@ -72,7 +72,8 @@ fn a_retry_gets_the_first_answer_after_the_node_has_learned_that_an_id_is_a_tag(
     let object =
         format!("object {commit}\ntype commit\ntag v1.0.1\ntagger test <test@example.com> 1 +0000\n\nA release\n");
     let annotation = team.trunk.git_with(&["mktag"], &object);
-    let first = report(node, "k1", &annotation).json();
+    let mut first = report(node, "k1", &annotation).json();
+    assert!(first.as_object_mut().unwrap().remove("warning").is_some(), "git does not have it yet");
     team.trunk.git(&["update-ref", "refs/tags/v1.0.1", &annotation]);
     until("the tag is fetched", || node.get("/repositories").json()["items"][0]["tags"] == 2);
     assert_eq!(report(node, "k1", &annotation).json(), first);

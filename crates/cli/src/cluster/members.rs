@@ -10,6 +10,7 @@ use plimsoll_client::wire::http::v1::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::reports;
 use crate::failure::Failure;
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
@@ -96,7 +97,12 @@ fn show(
     printer.answer(status, || {
         let ledger = status.ledger.as_ref().map(|ledger| format!("\n{}{}", ledger_line(ledger), github_line(ledger)));
         let summary = summary(status, differences);
-        Lines::of(&format!("{}\n\n{summary}{}", status_table(status), ledger.unwrap_or_default()))
+        Lines::of(&format!(
+            "{}\n\n{summary}{}{}",
+            status_table(status),
+            ledger.unwrap_or_default(),
+            reports::text(status)
+        ))
     })?;
     // Show each update at once.
     printer.flush()
@@ -315,6 +321,8 @@ mod tests {
 
     fn status(members: Vec<ClusterMember>) -> ClusterStatus {
         ClusterStatus {
+            sources: Vec::new(),
+            backlog: None,
             node_id: "n-1".to_owned(),
             region: "eu".to_owned(),
             state: "ready".to_owned(),

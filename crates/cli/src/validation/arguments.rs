@@ -69,6 +69,17 @@ Examples:
   $ green=$(plimsoll validation wait --until-green $COMMIT --timeout 30m) && ./deploy.sh $green
   $ plimsoll validation wait web/main --until-green 4f1c2e9 --fail-on-red")]
     Wait(WaitArguments),
+    /// Report the verdict of your own CI
+    ///
+    /// For a queue with runner = "external". The newest report of a commit counts, so green can turn red. The exit code is 0 for both.
+    #[command(
+        allow_missing_positional = true,
+        after_help = "\
+Examples:
+  $ plimsoll validation report web/main green --commit 4f1c2e9 --link https://ci.acme.example/builds/7
+  $ plimsoll validation report red"
+    )]
+    Report(ReportArguments),
     /// Validate the head of the branch now, without waiting for the poller
     ///
     /// The command prints the id of the request, and the head. The same head has the same request.
@@ -176,6 +187,24 @@ pub(crate) struct WorkerArguments {
     /// The build command and its arguments, after two dashes. A relative path begins at the root of the checkout.
     #[arg(last = true, required = true)]
     pub(super) command: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReportArguments {
+    #[command(flatten)]
+    pub(super) queue: QueueArgument,
+    /// The verdict.
+    #[arg(value_parser = ["green", "red"])]
+    pub(super) colour: String,
+    /// The commit that was built. The default is the one that is checked out here.
+    #[arg(long)]
+    pub(super) commit: Option<String>,
+    /// The page of the build.
+    #[arg(long, value_name = "URL")]
+    pub(super) link: Option<String>,
+    /// When the build has ended, such as 2026-12-24T18:30:00Z. The default is now.
+    #[arg(long, value_name = "TIME")]
+    pub(super) at: Option<String>,
 }
 
 #[cfg(test)]

@@ -64,7 +64,8 @@ fn gate_of(why: ValidationWhy, arguments: &WaitArguments) -> Result<Gate<GreenCo
 
 /// Whether an explanation covers a commit. For a commit that has no build of its own, it covers the head.
 fn is_explained(why: &ValidationWhy, commit: &str) -> bool {
-    let covers_head = matches!(why.reason(), CommitState::NeverIngested | CommitState::Superseded);
+    let covers_head =
+        matches!(why.reason(), CommitState::NeverIngested | CommitState::Superseded | CommitState::WaitingForReport);
     why.request.as_ref().is_some_and(|request| request.commit == commit)
         || (covers_head && why.head.as_deref().is_none_or(|head| head == commit))
 }

@@ -12,7 +12,7 @@ pub(crate) enum Goal {
     Green(Option<String>),
     /// In a release that no later tag of its line reverts.
     Released,
-    /// Running in this environment.
+    /// Running in the environment of this name, or else in the one that the change's repository has under this name at its forge.
     Running(String),
 }
 
@@ -85,15 +85,17 @@ impl Goal {
         }
     }
 
-    fn steps<'a>(&'a self, answer: &'a Whereabouts) -> impl Iterator<Item = &'a WhereStep> {
+    pub(super) fn steps<'a>(&'a self, answer: &'a Whereabouts) -> impl Iterator<Item = &'a WhereStep> {
         let (kind, name) = match self {
             Self::Green(queue) => (StepKind::Validated, queue.as_ref()),
             Self::Released => (StepKind::Released, None),
             Self::Running(environment) => (StepKind::Running, Some(environment)),
         };
-        let counts = move |(place, step): &(usize, &WhereStep)| {
+        let has_very_name = answer.steps.iter().any(|step| step.kind() == kind && step.name.as_ref() == name);
+        let name_of = move |step: &'a WhereStep| if has_very_name { &step.name } else { &step.short_name };
+        let counts = move |(place, step): &(usize, &'a WhereStep)| {
             step.kind() == kind
-                && name.is_none_or(|name| step.name.as_ref() == Some(name))
+                && name.is_none_or(|name| name_of(step).as_ref() == Some(name))
                 && (kind != StepKind::Released || is_lasting_release(step, answer.steps.get(place + 1)))
         };
         answer.steps.iter().enumerate().filter(counts).map(|(_, step)| step)

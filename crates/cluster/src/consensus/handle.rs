@@ -103,6 +103,11 @@ impl Consensus {
         submitting::submit(&self.shared, command).await
     }
 
+    /// Whether all members speak this version of the protocol, and so know its commands.
+    pub fn members_speak(&self, version: u16) -> bool {
+        self.shared.peers.common_version() >= version
+    }
+
     /// Waits until this replica has all writes that any node acknowledged before the call. That needs a quorum.
     pub async fn catch_up_with_latest(&self) -> Result<(), SubmitError> {
         read_index::catch_up(&self.shared).await

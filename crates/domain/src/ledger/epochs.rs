@@ -69,8 +69,13 @@ mod tests {
         let expected = if before.is_some() { Expected::Present } else { Expected::Absent };
         let put = directives::Command::Put { id: id.clone(), content, expected };
         let target = Target::Commit(Subject::parse(format!("{step:07}")).unwrap());
-        let deploy =
-            environments::Command::Deploy { name: name.clone(), target, url: None, expected: Expected::Unsaid };
+        let deploy = environments::Command::Deploy {
+            name: name.clone(),
+            target,
+            url: None,
+            expected: Expected::Unsaid,
+            timing: None,
+        };
         for (index, body) in (0..).zip([CommandBody::from(put), deploy.into()]) {
             let (tenant, actor) = (TenantId::parse("acme").unwrap(), Actor::parse("ci").unwrap());
             let command = Command { tenant, actor, id: CommandId::Drawn(u128::from(step) << 65 | index), body };

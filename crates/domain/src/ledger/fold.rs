@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use super::command::CommandId;
+use super::environments::{Deployment, EnvironmentName};
 use super::epochs;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Sequence};
@@ -13,7 +14,7 @@ use crate::digester::Digester;
 
 /// Counts up when there is another type of event, or when events lead to another state than before. Nodes of one version compare their
 /// states.
-pub const FOLD_VERSION: u64 = 5;
+pub const FOLD_VERSION: u64 = 6;
 
 /// How long the answer to a command is kept for retries, at least: seven days after its event.
 pub const REMEMBERED_FOR_NANOS: u64 = 7 * 24 * 3_600 * 1_000_000_000;
@@ -166,6 +167,15 @@ impl<State: Rows> Rows for Draft<'_, State> {
 
     fn origin(&self, event: Sequence) -> Result<Option<Origin>, State::Error> {
         read_once(&self.origins, &event, || self.base.origin(event))
+    }
+
+    /// These rows are only ever added, so the pending ones are the newest. The base may have got them meanwhile.
+    fn untimed_deployments(&self, name: &EnvironmentName, limit: usize) -> Result<Vec<Deployment>, State::Error> {
+        let pending = self.rows.range(Key::untimed_deployments(name)).rev();
+        let pending = pending.filter_map(|(_, pending)| pending.row.clone()?.into_deployment());
+        let mut stored = self.base.untimed_deployments(name, limit)?;
+        stored.retain(|stored| !self.rows.contains_key(&Key::Deployment(name.clone(), stored.sequence)));
+        Ok(pending.chain(stored).take(limit).collect())
     }
 
     fn damaged(&self, what: &'static str) -> State::Error {

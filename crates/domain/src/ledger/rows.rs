@@ -1,12 +1,13 @@
 //! The state of a tenant, as rows. Events are folded into them, and commands are decided against them.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::command::CommandId;
 use super::directives::{
     Directive, DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId, Revision,
 };
-use super::environments::{Deployment, Environment, EnvironmentName};
+use super::environments::{Deployment, Environment, EnvironmentName, ReportId, Timeline};
 use super::event::Origin;
 use super::numbers::{Epochs, RevisionNumber, Sequence};
 use super::packages::{
@@ -59,9 +60,14 @@ pub enum Key {
     /// The index of those by commit.
     MergedBy(CommitId, PullRequestUrl),
     Environment(EnvironmentName),
-    /// An entry of its history, by the event that recorded it.
+    /// An entry of its history that was reported without a time, by the event that recorded it.
     Deployment(EnvironmentName, Sequence),
     Epochs,
+    /// An entry of the history of an environment that was reported with a time.
+    TimedDeployment(EnvironmentName, UnixNanos, ReportId),
+    /// The event that has recorded such a report.
+    DeploymentReport(EnvironmentName, ReportId),
+    Timeline(EnvironmentName),
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -95,6 +101,8 @@ pub enum Row {
     Environment(Environment),
     Deployment(EnvironmentName, Deployment),
     Epochs(Epochs),
+    DeploymentReport(EnvironmentName, ReportId, Sequence),
+    Timeline(Timeline),
 }
 
 /// The stored answer for a retry of a command.
@@ -150,7 +158,18 @@ pub struct StreamHead {
     pub history: u128,
 }
 
+impl Key {
+    pub(super) fn untimed_deployments(name: &EnvironmentName) -> RangeInclusive<Self> {
+        let key = |event| Self::Deployment(name.clone(), Sequence::new(event));
+        key(0)..=key(u64::MAX)
+    }
+}
+
 impl Row {
+    pub fn into_deployment(self) -> Option<Deployment> {
+        if let Self::Deployment(_, deployment) = self { Some(deployment) } else { None }
+    }
+
     pub fn key(&self) -> Key {
         match self {
             Self::StreamHead(_) => Key::StreamHead,
@@ -178,7 +197,12 @@ impl Row {
             Self::Merge(merge) => Key::Merge(merge.url.clone()),
             Self::MergedBy(commit, url) => Key::MergedBy(commit.clone(), url.clone()),
             Self::Environment(environment) => Key::Environment(environment.name.clone()),
-            Self::Deployment(name, deployment) => Key::Deployment(name.clone(), deployment.sequence),
+            Self::Deployment(name, deployment) => match deployment.report {
+                Some(report) => Key::TimedDeployment(name.clone(), deployment.deployed_at, report),
+                None => Key::Deployment(name.clone(), deployment.sequence),
+            },
+            Self::DeploymentReport(name, report, _) => Key::DeploymentReport(name.clone(), *report),
+            Self::Timeline(timeline) => Key::Timeline(timeline.name.clone()),
             Self::Epochs(_) => Key::Epochs,
         }
     }
@@ -200,6 +224,9 @@ pub trait Rows {
 
     /// Where an event comes from; `None` where there is none of this number.
     fn origin(&self, event: Sequence) -> Result<Option<Origin>, Self::Error>;
+
+    /// The newest deployments of an environment that were reported without a time, newest first.
+    fn untimed_deployments(&self, name: &EnvironmentName, limit: usize) -> Result<Vec<Deployment>, Self::Error>;
 
     /// The error of rows that contradict each other.
     fn damaged(&self, what: &'static str) -> Self::Error;
@@ -242,6 +269,8 @@ readers! {
     pull_request(Key::PullRequest(url.clone()), url: &PullRequestUrl) -> PullRequest(pull_request: PullRequest);
     merge(Key::Merge(url.clone()), url: &PullRequestUrl) -> Merge(merge: MergeCommit);
     environment(Key::Environment(name.clone()), name: &EnvironmentName) -> Environment(environment: Environment);
+    timeline(Key::Timeline(name.clone()), name: &EnvironmentName) -> Timeline(timeline: Timeline);
+    deployment_report(Key::DeploymentReport(name.clone(), id), name: &EnvironmentName, id: ReportId) -> DeploymentReport(by: Sequence);
     package(Key::Package(id), id: PackageId) -> Package(package: Package);
     deleted_package(Key::DeletedPackage(id), id: PackageId) -> DeletedPackage(deleted: DeletedPackage);
     file(Key::File(package, path.clone()), package: PackageId, path: &RelativePath) -> File(file: File);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use super::directives::{Directive, PullRequestState, PullRequestUrl, UNNAMED_PULL_REQUESTS_MAX};
+use super::directives::{Directive, DirectiveId, PullRequestState, PullRequestUrl, UNNAMED_PULL_REQUESTS_MAX};
+use super::environments::{Deployment, EnvironmentName, Timeline};
 use super::event::{Event, Origin};
 use super::numbers::{RevisionNumber, Sequence};
 use super::packages::{DeletedPackage, Facet, File, Package, Upload};
@@ -55,12 +56,7 @@ impl State {
             assert_eq!(*key, row.key());
             match row {
                 Row::Directive(directive) => self.check_directive(directive),
-                Row::WrittenBy(event, id) => {
-                    let Some(Row::Directive(directive)) = self.rows.get(&Key::Directive(id.clone())) else {
-                        panic!("event {event} wrote {id:?}, which is not there");
-                    };
-                    assert!(!directive.is_retired && directive.written_by == *event, "{directive:?} is not as listed");
-                }
+                Row::WrittenBy(event, id) => self.check_written_by(*event, id),
                 Row::Answer(_, answer) => {
                     assert!(answer.by <= stream_head.last, "the answer {answer:?} is not there yet");
                 }
@@ -112,13 +108,32 @@ impl State {
                 }
                 Row::Environment(one) => self.check_has(&Row::Deployment(one.name.clone(), one.current.clone())),
                 Row::Epochs(epochs) => assert!(epochs.0.is_sorted_by_key(|epoch| epoch.floor), "{epochs:?} go back"),
-                Row::StreamHead(_) | Row::Revision(_) | Row::PullRequest(_) | Row::Deployment(..) => {}
+                Row::Timeline(timeline) => self.check_timeline(timeline),
+                Row::DeploymentReport(..)
+                | Row::StreamHead(_)
+                | Row::Revision(_)
+                | Row::PullRequest(_)
+                | Row::Deployment(..) => {}
             }
         }
     }
 
     fn check_has(&self, row: &Row) {
         assert_eq!(self.rows.get(&row.key()), Some(row));
+    }
+
+    fn check_written_by(&self, event: Sequence, id: &DirectiveId) {
+        let Some(Row::Directive(directive)) = self.rows.get(&Key::Directive(id.clone())) else {
+            panic!("event {event} wrote {id:?}, which is not there");
+        };
+        assert!(!directive.is_retired && directive.written_by == event, "{directive:?} is not as listed");
+    }
+
+    fn check_timeline(&self, timeline: &Timeline) {
+        assert!(timeline.reports.is_sorted_by_key(Deployment::place), "{timeline:?} is out of order");
+        let Ok(environment) = rows::environment(self, &timeline.name);
+        let running = environment.map(|environment| environment.current.sequence);
+        assert_eq!(running, timeline.reports.last().map(|last| last.sequence), "the newest of {timeline:?} runs");
     }
 
     fn check_deleted(&self, deleted: &DeletedPackage) {
@@ -235,6 +250,11 @@ impl Rows for State {
 
     fn origin(&self, event: Sequence) -> Result<Option<Origin>, Infallible> {
         Ok(self.origins.get(&event).cloned())
+    }
+
+    fn untimed_deployments(&self, name: &EnvironmentName, limit: usize) -> Result<Vec<Deployment>, Infallible> {
+        let rows = self.rows.range(Key::untimed_deployments(name)).rev().take(limit);
+        Ok(rows.filter_map(|(_, row)| row.clone().into_deployment()).collect())
     }
 
     /// This state was folded from the first event on, so a contradiction is a bug.

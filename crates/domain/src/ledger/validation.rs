@@ -9,9 +9,11 @@
 //! No timeout is decided here. The leader measures leases and deadlines on its monotonic clock, and reports them as an [`AttemptOutcome`].
 
 mod attempt;
+mod checks;
 mod command;
 mod commit;
 mod event;
+mod external;
 mod fold;
 mod invariants;
 mod judge;
@@ -26,6 +28,7 @@ mod scheduling;
 mod why;
 
 pub use attempt::{Attempt, AttemptEnd, AttemptOutcome, Run};
+pub use checks::{CHECKS_MAX, CheckResult, Checks};
 pub use command::{Action, AttemptId, Command, LineUpdate};
 pub use commit::{Colour, Commit, CommitRequests, LineVerdict, Location, MERGED_COMMITS_MAX, Verdict};
 pub use event::{Cause, Event, Notice};
@@ -39,7 +42,7 @@ pub use queue::{LINE_COMMITS_MAX, Line, Promotion, Queue, SLOTS_MAX, WAITING_MAX
 pub use queue_state::QueueState;
 pub use request::{Request, RequestState};
 pub use row::{QueueKey, QueueRow};
-pub use why::{Reason, Why, why};
+pub use why::{Builder, Reason, Why, why};
 
 #[cfg(test)]
 mod tests;

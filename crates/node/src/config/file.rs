@@ -8,13 +8,14 @@ use super::setting::{Setting, TOKENS};
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::http::access::{BearerToken, Scopes, TokenRule};
-use crate::{repositories, validation};
+use crate::{environments, repositories, validation};
 
 /// The parts of a file that can be read only when the API tokens are known.
 #[derive(Default)]
 pub(super) struct Deferred {
     pub(super) validation: Option<Value>,
     pub(super) repositories: Option<Value>,
+    pub(super) environments: Option<Value>,
 }
 
 /// Applies the settings of a file. The errors of the TOML library quote the line they are about, which may hold a
@@ -29,6 +30,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
     let deferred = Deferred {
         validation: table.remove(validation::settings::KEY),
         repositories: table.remove(repositories::settings::KEY),
+        environments: table.remove(environments::settings::KEY),
     };
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {

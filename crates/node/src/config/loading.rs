@@ -9,11 +9,12 @@ use plimsoll_domain::id::{ClusterName, Region, TenantId};
 use super::setting::{REPOSITORY, variable_of};
 use super::settings::SETTINGS;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
+use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::http::access::only_tenant;
 use crate::packages::PackageOptions;
-use crate::repositories;
 use crate::validation::{self, ValidationOptions};
+use crate::{environments, repositories};
 
 /// The sources of settings. They have secrets, so they cannot be printed.
 #[derive(Clone, Default)]
@@ -83,6 +84,10 @@ impl Config {
         if let Some(list) = &deferred.repositories {
             let entries = repositories::settings::of_tables(list, self.tenant_of_repositories().as_ref());
             self.validation.repositories = entries.map_err(|rule| invalid(repositories::settings::KEY, rule))?;
+        }
+        if let Some(list) = &deferred.environments {
+            let entries = ConfiguredEnvironments::parse(list, self.tenant_of_repositories().as_ref());
+            self.validation.environments = entries.map_err(|rule| invalid(environments::settings::KEY, rule))?;
         }
         Ok(())
     }

@@ -7,17 +7,15 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::environments::Event;
+use futures_util::future::join_all;
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{CommandId, EventBody, Key, Row, Rows as _};
 use plimsoll_domain::whereabouts::{CommitRef, RepositoryName, TagRef};
-use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::problem::Kind;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::http::error::{ApiError, invalid};
-use crate::http::ledger::Writing;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
 
@@ -39,10 +37,15 @@ pub(super) struct ReportedCommit<'a> {
 }
 
 impl<'a> ReportedCommit<'a> {
-    pub(super) fn parse(repositories: &'a Repositories, writing: &Writing, text: &str) -> Result<Self, ApiError> {
+    /// `all` are the repositories that a text without a repository's name can mean.
+    pub(super) fn parse(
+        repositories: &'a Repositories,
+        tenant: &TenantId,
+        all: &'a [Arc<Followed>],
+        text: &str,
+    ) -> Result<Self, ApiError> {
         let text = Subject::parse(text.trim()).map_err(|rule| invalid("commit", rule))?;
-        let all = repositories.of(&writing.tenant);
-        let named = |name: &RepositoryName| repositories.named(&writing.tenant, name).map(slice::from_ref);
+        let named = |name: &RepositoryName| repositories.named(tenant, name).map(slice::from_ref);
         if let Some(commit) = CommitRef::parse(text.as_str()) {
             let otherwise = if commit.repository.is_some() { &[] } else { all };
             let candidates = commit.named().and_then(named).unwrap_or(otherwise);
@@ -65,13 +68,13 @@ impl<'a> ReportedCommit<'a> {
     }
 
     /// What is stored. Only a tag waits for git.
-    pub(super) async fn subject(&self, writing: &Writing) -> Result<Subject, ApiError> {
+    pub(super) async fn subject(&self) -> Result<Subject, ApiError> {
         let mut is_known = false;
         for followed in self.candidates {
-            let Some(commit) = &self.commit else { return self.subject_of_tag(followed, writing).await };
+            let Some(commit) = &self.commit else { return self.subject_of_tag(followed).await };
             let history = followed.history();
             if self.candidates.len() == 1 && history.tagged(&self.name).is_some() {
-                return self.subject_of_tag(followed, writing).await;
+                return self.subject_of_tag(followed).await;
             }
             if history.starting_with(commit.digits()).next().is_some() {
                 is_known = true;
@@ -85,43 +88,17 @@ impl<'a> ReportedCommit<'a> {
         Ok(self.text.clone())
     }
 
-    async fn subject_of_tag(&self, followed: &Followed, writing: &Writing) -> Result<Subject, ApiError> {
-        if let Some(first) = self.first_subject(writing).await? {
-            return Ok(first);
-        }
-        let repository = followed.name.as_ref().map_or("the repository", RepositoryName::as_str);
-        let unavailable = |cause: &dyn Display| {
-            let detail = format!("the tags of {repository} cannot be read: {cause}. Try again, or report the commit");
-            ApiError::new(Kind::SourceUnavailable, detail).retry_after(TAGS_RETRY)
-        };
-        let upstream = followed.upstream.as_ref().ok_or_else(|| unavailable(&"this node does not fetch it"))?;
-        let commit = timeout(TAGS_TIMEOUT, upstream.tag(&self.name))
-            .await
-            .map_err(|_| unavailable(&format_args!("no answer within {} s", TAGS_TIMEOUT.as_secs())))?
-            .map_err(|error| unavailable(&error))?
-            .ok_or_else(|| refused(format_args!("{repository} has no tag {}", self.name)))?;
+    async fn subject_of_tag(&self, followed: &Followed) -> Result<Subject, ApiError> {
+        let no_tag = || refused(format_args!("{} has no tag {}", in_words(followed), self.name));
+        let commit = remote_tag(followed, &self.name).await?.ok_or_else(no_tag)?;
         followed.pushed();
         subject(&self.tag_prefix(followed), &commit)
     }
 
-    /// What was stored when this text was reported with the same idempotency key, wherever the tag is now.
-    pub(super) async fn first_subject(&self, writing: &Writing) -> Result<Option<Subject>, ApiError> {
-        if matches!(writing.id, CommandId::Drawn(_)) {
-            return Ok(None);
-        }
-        // Another node may have given the first answer.
-        writing.ledger.catch_up_with_latest().await?;
-        let (ledger, tenant) = (writing.ledger.ledger(), &writing.tenant);
-        let Some(Row::Answer(.., answer)) = ledger.tenant(tenant).row(&Key::Answer(writing.id.clone()))? else {
-            return Ok(None);
-        };
-        let event = ledger.event(tenant, answer.by)?.map(|event| event.event()).transpose();
-        let body = event.map_err(LedgerError::from)?.map(|event| event.body);
-        let Some(EventBody::Environments(Event::Deployed(environment))) = body else { return Ok(None) };
-        let first = environment.current.subject;
+    /// Whether a subject is what this text was stored as at some time, wherever its tag is now.
+    pub(super) fn was_stored_as(&self, subject: &Subject) -> bool {
         let mut prefixes = self.candidates.iter().flat_map(|one| [self.tag_prefix(one), self.annotation_prefix(one)]);
-        let is_same = first == self.text || prefixes.any(|prefix| first.as_str().starts_with(&prefix));
-        Ok(is_same.then_some(first))
+        *subject == self.text || prefixes.any(|prefix| subject.as_str().starts_with(&prefix))
     }
 
     fn tag_prefix(&self, followed: &Followed) -> String {
@@ -134,7 +111,70 @@ impl<'a> ReportedCommit<'a> {
     }
 }
 
-fn name_of(followed: &Followed) -> &str {
+/// The commit that a tag has now, in the repository itself.
+pub(super) async fn remote_tag(followed: &Followed, tag: &str) -> Result<Option<CommitId>, ApiError> {
+    let unavailable = |cause: &dyn Display| {
+        let detail =
+            format!("the tags of {} cannot be read: {cause}. Try again, or report the commit", in_words(followed));
+        ApiError::new(Kind::SourceUnavailable, detail).retry_after(TAGS_RETRY)
+    };
+    let upstream = followed.upstream.as_ref().ok_or_else(|| unavailable(&"this node does not fetch it"))?;
+    timeout(TAGS_TIMEOUT, upstream.tag(tag))
+        .await
+        .map_err(|_| unavailable(&format_args!("no answer within {} s", TAGS_TIMEOUT.as_secs())))?
+        .map_err(|error| unavailable(&error))
+}
+
+/// A commit or a tag after the name of its repository, if that has one.
+pub(super) fn in_repository(followed: &Followed, what: impl Display) -> String {
+    followed.name.as_ref().map_or_else(|| what.to_string(), |name| format!("{name}@{what}"))
+}
+
+/// The repositories that an environment can run: the configured one, or else all.
+pub(super) fn candidates<'a>(
+    repositories: &'a Repositories,
+    tenant: &TenantId,
+    configured: Option<&RepositoryName>,
+) -> &'a [Arc<Followed>] {
+    match configured {
+        Some(name) => repositories.named(tenant, name).map_or(&[], slice::from_ref),
+        None => repositories.of(tenant),
+    }
+}
+
+/// Why `where` cannot follow what a subject names. Until `deadline`, it waits for the fetch of a commit that may be new.
+pub(super) async fn why_unlinked(
+    repositories: &Repositories,
+    tenant: &TenantId,
+    subject: &Subject,
+    deadline: Instant,
+) -> Option<String> {
+    // The repository itself has just named the commit of this tag.
+    if subject.as_str().starts_with("refs/tags/") {
+        return None;
+    }
+    let Some(commit) = CommitRef::at_end_of(subject.as_str()) else {
+        let tagged = TagRef::parse(subject.as_str()).and_then(|tag| repositories.named(tenant, &tag.repository));
+        return tagged.is_none().then(|| "the subject of the package does not end in a commit".to_owned());
+    };
+    let candidates: Vec<_> = repositories.of(tenant).iter().filter(|one| commit.may_be_in(one.name.as_ref())).collect();
+    let is_known = || candidates.iter().any(|followed| followed.history().find(commit.digits()).is_some());
+    if !is_known() {
+        join_all(candidates.iter().map(|followed| followed.fetch_missing(deadline))).await;
+    }
+    match &commit.repository {
+        _ if is_known() => None,
+        Some(name) if candidates.is_empty() => Some(format!("the repository {name} is not followed")),
+        None if candidates.is_empty() => Some("no repository is followed".to_owned()),
+        _ => Some(format!("this node has not seen {} on a branch or tag yet", commit.short())),
+    }
+}
+
+fn in_words(followed: &Followed) -> &str {
+    followed.name.as_ref().map_or("the repository", RepositoryName::as_str)
+}
+
+pub(super) fn name_of(followed: &Followed) -> &str {
     followed.name.as_ref().map_or("", RepositoryName::as_str)
 }
 

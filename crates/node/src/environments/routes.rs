@@ -4,25 +4,20 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
-use plimsoll_cluster::consensus::SubmitError;
-use plimsoll_domain::ledger::environments::{
-    Command, Deployment, Environment, EnvironmentName, EnvironmentUrl, Event, Target,
-};
-use plimsoll_domain::ledger::packages::PackageId;
-use plimsoll_domain::ledger::{Digest, Epochs, EventBody, Refusal, Rows as _, Sequence, epochs};
-use plimsoll_domain::whereabouts::CommitRef;
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Place, ReportId, Source, TieBreak};
+use plimsoll_domain::ledger::{Epochs, Expected, Key, Row, Rows as _, Version};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
-use plimsoll_wire::problem::Kind;
+use plimsoll_wire::peer::HAS_REPORTS;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::reported_commit::ReportedCommit;
+use super::deploying::Deploying;
 use crate::app::App;
 use crate::http::documented_problems::{OfDeployment, OfEnvironmentWrite, OfTaggedRead};
-use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Query, expected_version, parameters};
-use crate::http::ledger::{Writing, entity_tag, to_json};
+use crate::http::error::ApiError;
+use crate::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, parameters, prefers_async};
+use crate::http::ledger::{Reading, Writing, entity_tag, to_json};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
@@ -51,13 +46,19 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     params(Paging, TaggedReading),
     responses((status = 200, description = "A page of the list.", body = v1::EnvironmentPage), OfTaggedRead),
 )]
-async fn list_environments(reading: TaggedReading, Query(paging): Query<Paging>) -> Result<Response, ApiError> {
+async fn list_environments(
+    app: App,
+    reading: TaggedReading,
+    Query(paging): Query<Paging>,
+) -> Result<Response, ApiError> {
     let limit = paging.limit();
     let after = paging.after(List::Environments, |name| EnvironmentName::parse(name).ok())?;
-    let found = reading.ledger.ledger().environments(&reading.tenant, after.as_ref(), limit + 1)?;
+    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let found = environments.by_name(after, limit + 1).await?;
     let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
     let epochs = reading.epochs()?;
-    let items = found.iter().take(limit).map(|environment| shown(environment, &epochs)).collect();
+    let items =
+        found.iter().take(limit).map(|environment| environments.environment_json(environment, &epochs)).collect();
     reading.tagged(&v1::EnvironmentPage { items, next })
 }
 
@@ -71,13 +72,17 @@ async fn list_environments(reading: TaggedReading, Query(paging): Query<Paging>)
     responses((status = 200, description = "The environment.", body = v1::Environment), OfTaggedRead),
 )]
 async fn get_environment(
+    app: App,
     reading: TaggedReading,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let environment = reading.ledger.ledger().environment(&reading.tenant, &name)?;
-    let environment = environment.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
-    let shown = shown(&environment, &reading.epochs()?);
+    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let environment = environments.get(&name)?.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
+    let shown = environments.environment_json(&environment, &reading.epochs()?);
+    if shown.current.pending {
+        return reading.tagged(&shown);
+    }
     reading.with_tag(&shown.current.version.to_string(), to_json(&shown))
 }
 
@@ -91,27 +96,29 @@ async fn get_environment(
     responses((status = 200, description = "A page of the list.", body = v1::DeploymentPage), OfTaggedRead),
 )]
 async fn list_deployments(
+    app: App,
     reading: TaggedReading,
     EnvironmentPath { name }: EnvironmentPath,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
-    let before = paging.after_event(List::Deployments, &reading.epochs()?)?;
-    let found = reading.ledger.ledger().deployments(&reading.tenant, &name, before).take(limit + 1);
+    let before = place_before_page(&reading, &name, &paging)?;
+    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let found = environments.history(&name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     if found.is_empty() && before.is_none() {
         return Err(reading.not_found(ENVIRONMENT));
     }
     let epochs = reading.epochs()?;
-    let next = (found.len() > limit).then(|| page::encode_event(List::Deployments, found[limit - 1].sequence, &epochs));
-    let items = found.iter().take(limit).map(|one| deployment(one, &epochs)).collect();
+    let next = (found.len() > limit).then(|| page_after(found[limit - 1].place(), &epochs));
+    let items = found.iter().take(limit).map(|one| environments.deployment_json(one, &epochs)).collect();
     reading.tagged(&v1::DeploymentPage { items, next })
 }
 
 /// Report what runs in an environment
 ///
-/// Without `If-Match`, this replaces what ran before, or creates the environment. The same report again changes nothing. The package, and
-/// the two before it, do not expire.
+/// Without `deployed_at`, this replaces what ran before, or creates the environment. With it, the newest deployment runs, and a late
+/// report only goes into the history. A repeat of what runs adds no version. The package, and the two before it, do not expire.
 ///
 /// A tag is looked up in the repository itself, and the commit that it has now is stored. A repeated request with the same
 /// `Idempotency-Key` gets the first response, also if the tag has moved since.
@@ -121,13 +128,17 @@ async fn list_deployments(
     params(
         EnvironmentPath,
         ("If-Match" = Option<String>, Header, description = "The version that the environment must have, in double quotes, or `*` for any."),
+        ("Prefer" = Option<String>, Header, description = "With `respond-async`, a node without a quorum keeps the report, and hands it \
+            on later. It cannot be combined with a precondition."),
         Writing,
     ),
-    request_body = v1::PutEnvironment,
+    request_body = v1::DeploymentReport,
     responses(
-        (status = 200, description = "The environment.", body = v1::Environment, headers(
+        (status = 200, description = "The environment.", body = v1::DeploymentReceipt, headers(
             ("ETag" = String, description = "The version, in double quotes."),
         )),
+        (status = 202, description = "The report is on this node's disk. Other nodes show it once this one has a quorum again.",
+            body = v1::DeploymentReceipt),
         OfDeployment,
     ),
 )]
@@ -140,23 +151,21 @@ async fn put_environment(
     body: Body,
 ) -> Result<Response, ApiError> {
     let expected = expected_version(&head.headers)?;
-    let put: v1::PutEnvironment = writing.receive_json(&head, body).await?;
-    check_new_name(&writing, &name)?;
-    let url = put.url.as_deref().map(url).transpose()?;
-    let reported = put.commit.clone();
-    let deploy = |target| Command::Deploy { name: name.clone(), target, url: url.clone(), expected: expected.clone() };
-    let by = match (writing.try_to_submit(deploy(target(&app, &writing, put).await?)).await, reported) {
-        // The same text may have meant another commit the first time: tags move, and nodes fetch them at different times.
-        (Err(SubmitError::Refused(Refusal::KeyReused)), Some(text)) => {
-            let first = ReportedCommit::parse(&app.repositories, &writing, &text)?.first_subject(&writing).await?;
-            writing.submit(deploy(Target::Commit(first.ok_or(Refusal::KeyReused)?))).await?
-        }
-        (outcome, _) => outcome.map_err(|error| writing.api_error(error))?,
-    };
-    let environment = deployed_by(&writing, by)?;
-    let epochs = epochs(&writing.ledger.ledger().tenant(&writing.tenant))?;
-    let tag = entity_tag(environment.current.version_in(&epochs));
-    Ok(([(header::ETAG, tag)], json(&shown(&environment, &epochs))).into_response())
+    let may_wait = prefers_async(&head.headers);
+    if may_wait && expected != Expected::Unsaid {
+        return Err(ApiError::bad_request(
+            "prefer",
+            "respond-async cannot be combined with If-Match or If-None-Match, which need a quorum",
+        ));
+    }
+    let report = writing.receive_json(&head, body).await?;
+    let receipt = Deploying { app: &app, writing: &writing, name, expected, may_wait }.run(report).await?;
+    let running = &receipt.environment.current;
+    Ok(if running.pending {
+        (StatusCode::ACCEPTED, [("preference-applied", RESPOND_ASYNC)], json(&receipt)).into_response()
+    } else {
+        ([(header::ETAG, entity_tag(Version::new(running.version)))], json(&receipt)).into_response()
+    })
 }
 
 /// Delete an environment
@@ -179,84 +188,33 @@ async fn delete_environment(
     headers: HeaderMap,
 ) -> Result<StatusCode, ApiError> {
     let expected = expected_version(&headers)?;
-    writing.submit(Command::Delete { name, expected }).await?;
+    writing.submit(Command::Delete { name, expected, keeps_time: writing.ledger.members_speak(HAS_REPORTS) }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// A stray space would make a second environment that looks like the first. One that is stored under such a name stays reachable.
-fn check_new_name(writing: &Writing, name: &EnvironmentName) -> Result<(), ApiError> {
-    let is_blank = |letter: char| letter.is_whitespace() || matches!(letter, '\u{200b}' | '\u{2060}' | '\u{feff}');
-    if name.as_str() != name.as_str().trim_matches(is_blank)
-        && writing.ledger.ledger().environment(&writing.tenant, name)?.is_none()
-    {
-        return Err(invalid("name", "must not begin or end with white space"));
-    }
-    Ok(())
-}
-
-/// Pages link to it, so other schemes are refused.
-fn url(text: &str) -> Result<EnvironmentUrl, ApiError> {
-    let is_web = |scheme: &str| scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("http");
-    if !text.split_once("://").is_some_and(|(scheme, rest)| is_web(scheme) && !rest.is_empty()) {
-        return Err(invalid("url", "must begin with https:// or http://, and have a host"));
-    }
-    EnvironmentUrl::parse(text).map_err(|rule| invalid("url", rule))
-}
-
-async fn target(app: &App, writing: &Writing, put: v1::PutEnvironment) -> Result<Target, ApiError> {
-    match (put.package_id, put.manifest_digest, put.commit) {
-        (Some(id), None, None) => Ok(Target::Package(id.parse().map_err(|rule| invalid("package_id", rule))?)),
-        (None, Some(digest), None) => {
-            let digest: Digest = digest.parse().map_err(|rule| invalid("manifest_digest", rule))?;
-            Ok(Target::Package(package_with(writing, &digest).await?.ok_or(Refusal::NoSuchPackage)?))
+/// After a deployment without a time, it is a page that older nodes know too.
+fn page_after(Place { at, tie_break }: Place, epochs: &Epochs) -> String {
+    match tie_break {
+        TieBreak::Untimed(event) => page::encode_event(List::Deployments, event, epochs),
+        TieBreak::Timed(ReportId { source, number }) => {
+            page::encode(List::Deployments, &format!("{}/{}/{number}", at.get(), source.name()))
         }
-        (None, None, Some(commit)) => {
-            // A digest without its prefix looks like a commit of a repository that uses SHA-256.
-            if let Some(named) = CommitRef::parse(&commit)
-                && let Ok(digest) = format!("blake3:{}", named.digits()).parse()
-                && let Some(id) = package_with(writing, &digest).await?
-            {
-                return Ok(Target::Package(id));
-            }
-            Ok(Target::Commit(ReportedCommit::parse(&app.repositories, writing, &commit)?.subject(writing).await?))
-        }
-        _ => Err(ApiError::new(Kind::InvalidField, "give exactly one of package_id, manifest_digest and commit")),
     }
 }
 
-async fn package_with(writing: &Writing, manifest: &Digest) -> Result<Option<PackageId>, ApiError> {
-    // The package may have been pushed a moment ago in another region.
-    writing.ledger.catch_up_with_latest().await?;
-    Ok(writing.ledger.ledger().package_by_manifest(&writing.tenant, manifest)?)
-}
-
-/// The environment as an event has left it, so that a retry gets the first answer.
-fn deployed_by(writing: &Writing, event: Sequence) -> Result<Environment, LedgerError> {
-    let (ledger, tenant) = (writing.ledger.ledger(), &writing.tenant);
-    match ledger.event(tenant, event)?.map(|event| event.event()).transpose()?.map(|event| event.body) {
-        Some(EventBody::Environments(Event::Deployed(environment))) => Ok(*environment),
-        _ => Err(ledger.tenant(tenant).damaged("the event of a deployment is missing")),
+fn place_before_page(reading: &Reading, name: &EnvironmentName, paging: &Paging) -> Result<Option<Place>, ApiError> {
+    let timed = |text: &str| {
+        let mut parts = text.split('/');
+        let at = UnixNanos::new(parts.next()?.parse().ok()?);
+        let report = ReportId { source: Source::parse(parts.next()?)?, number: parts.next()?.parse().ok()? };
+        Some(Place { at, tie_break: TieBreak::Timed(report) })
+    };
+    if let Ok(Some(place)) = paging.after(List::Deployments, timed) {
+        return Ok(Some(place));
     }
-}
-
-fn shown(environment: &Environment, epochs: &Epochs) -> v1::Environment {
-    v1::Environment {
-        name: environment.name.to_string(),
-        current: deployment(&environment.current, epochs),
-        retained_package_ids: environment.retained.iter().map(ToString::to_string).collect(),
-    }
-}
-
-fn deployment(deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
-    let package = deployment.package.as_ref();
-    v1::Deployment {
-        version: deployment.version_in(epochs).number(),
-        package_id: package.map(|package| package.id.to_string()),
-        package_name: package.map(|package| package.name.to_string()),
-        manifest_digest: package.map(|package| package.manifest_digest.to_string()),
-        commit: CommitRef::at_end_of(deployment.subject.as_str()).map(|commit| commit.to_string()),
-        url: deployment.url.clone().map(String::from),
-        deployed_at: deployment.deployed_at.to_text(),
-        deployed_by: deployment.deployed_by.to_string(),
-    }
+    let Some(event) = paging.after_event(List::Deployments, &reading.epochs()?)? else { return Ok(None) };
+    let row = reading.ledger.ledger().tenant(&reading.tenant).row(&Key::Deployment(name.clone(), event))?;
+    // A replica that lags has only older ones.
+    let at = row.and_then(Row::into_deployment).map_or(UnixNanos::new(u64::MAX), |last| last.deployed_at);
+    Ok(Some(Place { at, tie_break: TieBreak::Untimed(event) }))
 }

@@ -75,13 +75,15 @@ problems! {
     OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
         NoMajority, OutcomeUnknown, KeyReused;
     OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable;
+        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable, OtherRunner;
+    OfVerdict: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
+        NoMajority, OutcomeUnknown, KeyReused, BranchNotFound, SourceUnavailable, OtherRunner;
     OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
         NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
     OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
         KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
     OfDeployment: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
-        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable;
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull;
     OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
     OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
     OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;

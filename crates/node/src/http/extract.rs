@@ -19,6 +19,6 @@ pub(crate) use json::{from_json, submission};
 pub(crate) use parameters::{NoQuery, Parameters, Query, Texts, any_text, number, parameters, path, time};
 pub(crate) use percent::segment_text;
 pub(crate) use request_preferences::{
-    IDEMPOTENCY_KEY, PREFER, Wait, acknowledgements, command_id, command_id_text, keeps_order, preferred_wait,
-    wants_latest,
+    IDEMPOTENCY_KEY, PREFER, RESPOND_ASYNC, Wait, acknowledgements, command_id, command_id_text, keeps_order,
+    preferred_wait, prefers_async, wants_latest,
 };

@@ -5,7 +5,7 @@ use plimsoll_cluster::blobs::BlobStore;
 use super::Metrics;
 use crate::app::App;
 use crate::backup::last_backup;
-use crate::repositories;
+use crate::{reports, repositories};
 
 pub(crate) async fn render(app: &App) -> String {
     let mut text =
@@ -20,5 +20,6 @@ pub(crate) async fn render(app: &App) -> String {
     );
     app.metrics.render_validation(&mut text, &app.queues).await;
     repositories::metrics::render(&app.repositories, &mut text);
+    reports::metrics::render(app, &mut text);
     text
 }

@@ -1,5 +1,6 @@
 //! Starts and owns the periodic tasks. They hold the store open until they are stopped.
 
+use std::cell::LazyCell;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +15,18 @@ use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::StoreFailure;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
+use plimsoll_wire::http::v1::SourceKind;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::app::App;
+use crate::environments::version_url::VersionPoller;
 use crate::forges::github::api::Api;
 use crate::forges::github::poller::Poller;
 use crate::forges::github::rate_limited_client::RateLimitedClient;
 use crate::forges::github::records::LocalLedger;
+use crate::http::remote_server::Dialer;
 use crate::packages::PackageOptions;
 use crate::packages::expiry::{self, GracePeriod};
 use crate::platform::ObjectStore;
@@ -147,6 +151,25 @@ pub(crate) fn start_repositories(
         background.spawn(task);
     }
     repositories
+}
+
+/// Starts to hand on the backlog, and to poll the URLs that show a version.
+pub(crate) fn start_reports(background: &mut Background, app: &App, connector: Option<&Arc<dyn Connector>>) {
+    let Some(ledger) = &app.ledger else { return };
+    background.spawn(Arc::clone(&app.backlog).hand_on(ledger.clone()));
+    let https = LazyCell::new(|| Https::of_the_system().ok());
+    for settings in app.configured_environments.iter() {
+        let (Some(url), Some(connector)) = (&settings.version_url, connector) else { continue };
+        let poller = VersionPoller {
+            settings: settings.clone(),
+            url: url.clone(),
+            dialer: Dialer { connector: Arc::clone(connector), https: https.clone() },
+            ledger: ledger.clone(),
+            repositories: app.repositories.clone(),
+            health: app.sources.get(&settings.tenant, SourceKind::VersionUrl, settings.name.as_str()),
+        };
+        background.spawn(poller.run());
+    }
 }
 
 /// Starts the index of artifacts, the only one that is kept up to date in the background.

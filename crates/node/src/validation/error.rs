@@ -34,6 +34,9 @@ pub(crate) enum QueueError {
     /// A renewal has new output, and no offset.
     #[error("must be the number of bytes of output that were sent before: the log already begins with other output")]
     OutputMisplaced,
+    /// The queue takes reports, so an ingest has no request to return.
+    #[error("the queue has the runner external, and builds nothing: report a verdict instead")]
+    BuildsNothing,
     /// An ingest takes long, and continues in the background.
     #[error("the branch is still being fetched")]
     StillFetching,

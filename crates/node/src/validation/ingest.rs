@@ -41,9 +41,21 @@ impl Ingest {
     }
 }
 
-/// Returns the request of the head. The ingest continues without its caller: the first fetch of a large repository takes
-/// longer than any client waits.
+/// Returns the request of the head.
 pub(crate) async fn ingest(queue: &Arc<QueueHandle>, call: Ingest) -> Result<Request, QueueError> {
+    ingest_detached(queue, call).await?.ok_or(QueueError::BuildsNothing)
+}
+
+/// Brings a queue of any kind up to its branch.
+pub(crate) async fn refresh(queue: &Arc<QueueHandle>) -> Result<(), QueueError> {
+    ingest_detached(queue, Ingest::own(queue)).await.map(drop)
+}
+
+/// The request of the head; `None` if the queue builds nothing.
+type Ingested = Result<Option<Request>, QueueError>;
+
+/// The ingest continues without its caller: the first fetch of a large repository takes longer than any client waits.
+async fn ingest_detached(queue: &Arc<QueueHandle>, call: Ingest) -> Ingested {
     let queue = Arc::clone(queue);
     let ingesting = async move {
         let permit = Arc::clone(&queue.pending_ingests).acquire_owned().await;
@@ -61,12 +73,12 @@ pub(crate) async fn ingest(queue: &Arc<QueueHandle>, call: Ingest) -> Result<Req
 }
 
 /// An ingest of the poller, which waits as long as it takes.
-pub(super) async fn ingest_without_timeout(queue: &QueueHandle) -> Result<Request, QueueError> {
+pub(super) async fn ingest_without_timeout(queue: &QueueHandle) -> Ingested {
     let _guard = queue.ingesting.lock().await;
     with_retries(queue, &Ingest::own(queue)).await
 }
 
-async fn ingest_and_report(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {
+async fn ingest_and_report(queue: &QueueHandle, call: &Ingest) -> Ingested {
     let _guard = queue.ingesting.lock().await;
     let ingested = with_retries(queue, call).await;
     // The caller may be gone, and no poller would find the error.
@@ -103,7 +115,7 @@ async fn record_source_error(queue: &QueueHandle, error: Option<Label>) -> Resul
     Ok(())
 }
 
-async fn with_retries(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {
+async fn with_retries(queue: &QueueHandle, call: &Ingest) -> Ingested {
     queue.create().await?;
     for _ in 1..TRIES_MAX {
         match try_once(queue, call).await {
@@ -117,7 +129,7 @@ async fn with_retries(queue: &QueueHandle, call: &Ingest) -> Result<Request, Que
     try_once(queue, call).await
 }
 
-async fn try_once(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueError> {
+async fn try_once(queue: &QueueHandle, call: &Ingest) -> Ingested {
     // The line is read before the branch, so the head is at least as new as the line that it replaces.
     let line = queue.state().await?.line;
     let branch = queue.settings.branch_ref();
@@ -133,10 +145,13 @@ async fn try_once(queue: &QueueHandle, call: &Ingest) -> Result<Request, QueueEr
             expected = Some(queue.submit(&call.actor, Action::UpdateLine { expected, update }).await?);
         }
     }
+    if queue.settings.is_external {
+        return Ok(None);
+    }
     let command = queue.command(Action::Ingest { head, force_full: call.force_full });
     let by = queue.submit_as(&call.actor, call.id.clone(), command).await?;
     let Cause::Ingested(number) = queue.event(by)?.cause else { return Err(Refusal::KeyReused.into()) };
-    Ok(queue.read(|state| state.known_request(number)).await?)
+    Ok(Some(queue.read(|state| state.known_request(number)).await?))
 }
 
 /// The newest first-parent ancestor of `head` that the line has, and the commits after it, newest first.

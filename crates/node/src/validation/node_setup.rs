@@ -7,6 +7,7 @@ use plimsoll_cluster::net::Listener;
 
 use super::leader::webhooks::Webhook;
 use super::setup::QueueSetup;
+use crate::environments::settings::ConfiguredEnvironments;
 use crate::repositories::RepositorySetup;
 
 /// Post-merge validation at one node. All nodes of a cluster need the same queues.
@@ -17,6 +18,7 @@ pub struct ValidationSetup {
     pub queues: Vec<QueueSetup>,
     /// The repositories to follow. A queue that belongs to none of them has only its own line as history.
     pub repositories: Vec<RepositorySetup>,
+    pub(crate) environments: ConfiguredEnvironments,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,

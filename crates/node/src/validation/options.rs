@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use super::leader::webhooks::WebhookOptions;
 use super::runners::github_actions::ActionsOptions;
 use super::setup::QueueSettings;
+use crate::environments::settings::ConfiguredEnvironments;
 use crate::repositories::options::{GitOptions, RepositoryOptions};
 
 /// The settings of post-merge validation.
@@ -19,6 +20,7 @@ pub struct ValidationOptions {
     pub(crate) repository_locations: Vec<String>,
     /// `[[repositories]]`, then an entry for each of `repository_locations`.
     pub(crate) repositories: Vec<RepositoryOptions>,
+    pub(crate) environments: ConfiguredEnvironments,
 }
 
 /// One of `[[validation.queues]]`.
@@ -34,5 +36,6 @@ pub(crate) struct QueueOptions {
 pub(crate) enum RunnerOptions {
     Worker,
     Fake,
+    External,
     GithubActions(ActionsOptions),
 }

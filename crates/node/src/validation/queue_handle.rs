@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::validation::{self, Action, Queue, QueueState};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
 use plimsoll_scm::Repository;
 use plimsoll_store::ledger::{LedgerError, TenantState};
+use plimsoll_wire::http::v1::RunnerKind;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::sleep;
 
@@ -29,7 +30,7 @@ pub(crate) type LocalState<'a> = QueueState<'a, TenantState>;
 pub(crate) struct QueueHandle {
     pub(crate) settings: QueueSettings,
     pub(crate) source: Arc<dyn Repository>,
-    /// `None` if workers build.
+    /// `None` if workers build, or if the queue takes reports.
     pub(crate) runner: Option<Arc<dyn Runner>>,
     pub(crate) ledger: Consensus,
     /// Stores logs.
@@ -49,6 +50,14 @@ pub(crate) fn own_actor() -> Actor {
 }
 
 impl QueueHandle {
+    pub(crate) fn runner_name(&self) -> &str {
+        match &self.runner {
+            _ if self.settings.is_external => RunnerKind::External.name(),
+            Some(runner) => runner.name(),
+            None => RunnerKind::Worker.name(),
+        }
+    }
+
     /// Reads several rows as of one event. Otherwise a position from before a force push could meet a verdict from after it.
     pub(crate) async fn read<Value>(
         &self,

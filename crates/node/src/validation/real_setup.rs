@@ -37,6 +37,7 @@ impl ValidationSetup {
         if restore_marks::is_drill(&config.data_dir) {
             return Ok(Self {
                 queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
+                environments: options.environments.clone(),
                 repositories: repositories(options, None).await,
                 webhooks: Vec::new(),
                 grpc: None,
@@ -55,6 +56,7 @@ impl ValidationSetup {
         };
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
+            environments: options.environments.clone(),
             repositories: repositories(options, Some(&mirrors)).await,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             grpc,
@@ -77,7 +79,7 @@ impl Shared {
             check_secret_file(setting("git_token_file"), path)?;
         }
         let runner: Option<Arc<dyn Runner>> = match runner {
-            RunnerOptions::Worker => None,
+            RunnerOptions::Worker | RunnerOptions::External => None,
             RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
             RunnerOptions::GithubActions(options) => {
                 check_secret_file(setting("runner: token_file"), &options.token_file)?;

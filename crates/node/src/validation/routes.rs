@@ -2,6 +2,7 @@
 
 mod commits;
 mod queues;
+mod reports;
 mod requests;
 mod workers;
 
@@ -30,6 +31,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(queues::list_queues))
         .routes(routes!(queues::get_queue, queues::put_queue))
         .routes(routes!(queues::post_ingest))
+        .routes(routes!(reports::post_report))
         .routes(routes!(requests::list_requests))
         .routes(routes!(requests::get_request))
         .routes(routes!(requests::get_log))
@@ -96,6 +98,7 @@ impl From<QueueError> for ApiError {
             QueueError::Ledger(error) => error.into(),
             QueueError::Log(error) => error.into(),
             QueueError::BranchNotFound(_) => Self::new(Kind::BranchNotFound, detail),
+            QueueError::BuildsNothing => Self::new(Kind::OtherRunner, detail),
             QueueError::OutputMisplaced => invalid("output_offset", detail),
             QueueError::Source(_) | QueueError::StillFetching | QueueError::ForeignCommit { .. } => {
                 Self::new(Kind::SourceUnavailable, detail).retry_after(SOURCE_RETRY)

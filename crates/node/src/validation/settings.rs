@@ -6,7 +6,7 @@ pub(crate) mod git_names;
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{Label, QueueName, SLOTS_MAX};
+use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
 use toml::Value;
 
 use super::leader::webhooks::WebhookOptions;
@@ -38,6 +38,7 @@ const QUEUE_KEYS: &[&str] = &[
     "repository",
     "branch",
     "runner",
+    "checks",
     "max_concurrent",
     "deadline_s",
     "lease_s",
@@ -78,19 +79,38 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
         lease: fields.seconds("lease_s", 1..=600)?.unwrap_or(defaults.lease),
         promote: fields.text("promote", git_names::full_ref)?,
         poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
+        checks: fields.value("checks", checks)?.unwrap_or_default(),
         open_ingest: fields.boolean("open_ingest")?.unwrap_or(defaults.open_ingest),
         ..defaults
     };
     let runner = fields.value("runner", |value| runner(value, &settings.branch, inherited.github_api))?;
-    Ok(QueueOptions { settings, git, runner: runner.unwrap_or(RunnerOptions::Worker) })
+    let has_checks = !settings.checks.is_empty();
+    let runner = runner.unwrap_or(if has_checks { RunnerOptions::External } else { RunnerOptions::Worker });
+    let is_external = runner == RunnerOptions::External;
+    if has_checks && !is_external {
+        return Err(r#"checks: needs runner = "external""#.to_owned());
+    }
+    Ok(QueueOptions { settings: QueueSettings { is_external, ..settings }, git, runner })
+}
+
+fn checks(list: &Value) -> Result<Vec<Label>, String> {
+    let name = |value: &Value| {
+        let name = Label::new(value.as_str()?);
+        (1..=255).contains(&name.as_str().len()).then_some(name)
+    };
+    let values = list.as_array().filter(|values| (1..=CHECKS_MAX).contains(&values.len()));
+    let names = values.and_then(|values| values.iter().map(name).collect());
+    names.ok_or_else(|| format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#))
 }
 
 fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {
     match value.as_str() {
         Some("worker") => Ok(RunnerOptions::Worker),
+        Some("external") => Ok(RunnerOptions::External),
         Some("fake") => Ok(RunnerOptions::Fake),
         None if value.is_table() => github_actions(value, branch, github_api).map(RunnerOptions::GithubActions),
-        _ => Err(r#"must be "worker", "fake", or a table with github_actions, workflow and token_file"#.to_owned()),
+        _ => Err(r#"must be "worker", "external", "fake", or a table with github_actions, workflow and token_file"#
+            .to_owned()),
     }
 }
 

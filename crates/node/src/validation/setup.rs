@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::QueueName;
+use plimsoll_domain::ledger::validation::{Builder, Label, QueueName};
 use plimsoll_scm::Repository;
 
 use super::runner::Runner;
@@ -17,7 +17,7 @@ pub struct QueueSetup {
     pub settings: QueueSettings,
     /// Its repository. Queues that share one `Arc` are polled with one request.
     pub source: Arc<dyn Repository>,
-    /// The CI system that builds it; `None` if workers do.
+    /// The CI system that builds it; `None` if workers do, or if it takes reports.
     pub runner: Option<Arc<dyn Runner>>,
 }
 
@@ -53,6 +53,10 @@ pub struct QueueSettings {
     pub poll: Option<Duration>,
     /// Whether `Ingest` over gRPC needs no API token.
     pub open_ingest: bool,
+    /// Whether the queue builds nothing, and takes the reports of another CI system.
+    pub is_external: bool,
+    /// The workflows, statuses or pipelines at its forge that must all pass, if it is external.
+    pub checks: Vec<Label>,
 }
 
 impl QueueSettings {
@@ -70,7 +74,13 @@ impl QueueSettings {
             promote: None,
             poll: Some(Duration::from_secs(30)),
             open_ingest: false,
+            is_external: false,
+            checks: Vec::new(),
         }
+    }
+
+    pub(crate) fn builder(&self) -> Builder<'_> {
+        if self.is_external { Builder::External(&self.checks) } else { Builder::Runner }
     }
 
     pub(crate) fn branch_ref(&self) -> String {

@@ -23,7 +23,7 @@ pub(crate) fn queue(handle: &QueueHandle, state: &LocalState<'_>) -> Result<v1::
         name: settings.name.to_string(),
         repository: settings.repository.clone(),
         branch: settings.branch.clone(),
-        runner: handle.runner.as_ref().map_or("worker", |runner| runner.name()).to_owned(),
+        runner: handle.runner_name().to_owned(),
         max_concurrent: settings.max_concurrent,
         paused: queue.is_paused,
         colour: queue.colour().map(|colour| colour.name().to_owned()),
@@ -119,7 +119,7 @@ pub(crate) fn why(
     let head = stored.head().map(ToString::to_string);
     let newest = stored.last_validated;
     let red = newest.filter(|newest| nearest.is_none() && position.is_some_and(|position| position <= newest.position));
-    let why = validation::why(state, commit, nearest.as_ref())?;
+    let why = validation::why(state, queue.settings.builder(), commit, nearest.as_ref())?;
     let has_log = |attempt: &Attempt| attempt.end.as_ref().map_or(queue.runner.is_none(), |end| end.log.is_some());
     let log = why.request.as_ref().and_then(|request| {
         let attempt = request.attempts.iter().rposition(has_log)? + 1;

@@ -17,15 +17,13 @@ use super::lookup::Lookup;
 use super::package_index::Source;
 use super::report::{Need, Report};
 use super::trail::{Trail, miss_if_newer};
+use crate::environments::order::short_name;
 
 /// The most packages that are shown: of each name the first that contains the change.
 const PACKAGES_MAX: usize = 100;
 
 /// How many deployments of an environment are read to find the first one with the change. This is most of the time of an answer.
 const DEPLOYMENTS_MAX: usize = 30;
-
-/// Other tasks run after this many environments.
-const ENVIRONMENT_PAGE: usize = 100;
 
 /// What is known of the commit of a build.
 #[derive(Clone, Copy)]
@@ -120,22 +118,14 @@ impl<'a, 'b> Delivery<'a, 'b> {
     }
 
     async fn add_environments(&self, report: &mut Report) -> Result<(), LedgerError> {
-        let mut after = None;
-        loop {
-            let mut page = self.lookup.ledger().environments(self.lookup.tenant, after.as_ref(), ENVIRONMENT_PAGE)?;
-            for environment in &page {
-                if let Some(built) = self.of_deployment(&environment.current) {
-                    self.add_environment(environment, built, report)?;
-                    // Its history may have been read.
-                    yield_now().await;
-                }
+        for environment in &self.lookup.environments.in_order().await? {
+            if let Some(built) = self.of_deployment(&environment.current) {
+                self.add_environment(environment, built, report)?;
+                // Its history may have been read.
+                yield_now().await;
             }
-            if page.len() < ENVIRONMENT_PAGE {
-                return Ok(());
-            }
-            after = page.pop().map(|last| last.name);
-            yield_now().await;
         }
+        Ok(())
     }
 
     fn of_deployment(&self, deployment: &Deployment) -> Option<Built<'a, 'b>> {
@@ -182,6 +172,7 @@ impl<'a, 'b> Delivery<'a, 'b> {
         (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
         (step.reason, step.tag, step.commits_behind) = (reason, tag.map(str::to_owned), behind);
         step.commit = commit.map(|commit| commit.digits().to_owned());
+        step.short_name = short_name(environment).map(String::from);
         let package =
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
         (step.package_id, step.manifest_digest) = package.unzip();
@@ -197,9 +188,7 @@ impl<'a, 'b> Delivery<'a, 'b> {
     fn running_since(&self, environment: &Environment) -> Result<Option<UnixNanos>, LedgerError> {
         let Environment { name, created_by, current, .. } = environment;
         let mut since = current.deployed_at;
-        for (count, earlier) in
-            self.lookup.ledger().deployments(self.lookup.tenant, name, Some(current.sequence)).enumerate()
-        {
+        for (count, earlier) in self.lookup.environments.history(name, Some(current.place())).enumerate() {
             let earlier = earlier?;
             if earlier.sequence < *created_by || !self.of_deployment(&earlier).is_some_and(Built::has_change) {
                 break;

@@ -18,6 +18,7 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use super::package_index::PackageIndex;
+use crate::environments::view::Environments;
 use crate::projections::artifact_index::{ArtifactIndex, IndexError};
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::{Followed, View, WAIT_MAX};
@@ -52,6 +53,7 @@ pub(crate) struct Lookup<'a> {
     pub(crate) projections: &'a Projections,
     pub(crate) repositories: &'a Repositories,
     pub(crate) indexes: &'a Indexes,
+    pub(crate) environments: Environments<'a>,
     /// Until when the request may wait for git.
     deadline: Instant,
     /// The repositories that lack something that the request has looked for.
@@ -65,9 +67,10 @@ impl<'a> Lookup<'a> {
         projections: &'a Projections,
         repositories: &'a Repositories,
         indexes: &'a Indexes,
+        environments: Environments<'a>,
     ) -> Self {
         let (deadline, lacking) = (Instant::now() + WAIT_MAX, Mutex::default());
-        Self { tenant, consensus, projections, repositories, indexes, deadline, lacking }
+        Self { tenant, consensus, projections, repositories, indexes, environments, deadline, lacking }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {

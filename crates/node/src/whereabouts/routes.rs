@@ -53,7 +53,8 @@ async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
         ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
     })?;
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
-    let lookup = Lookup::new(tenant, consensus, &app.projections, &app.repositories, &app.indexes);
+    let environments = app.environments(consensus, tenant)?;
+    let lookup = Lookup::new(tenant, consensus, &app.projections, &app.repositories, &app.indexes, environments);
     let Some(mut found) = answer(&lookup, text).await? else {
         return Err(reading.aged(not_found::explain(&lookup, text).await?));
     };

@@ -1,6 +1,6 @@
 //! The commit whose validation decides about a change in a queue.
 
-use plimsoll_domain::ledger::validation::{self, CommitId, LinePosition, Reason, RequestNumber};
+use plimsoll_domain::ledger::validation::{self, CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::StepState;
@@ -23,7 +23,7 @@ pub(super) fn validation(
     from: LinePosition,
 ) -> Result<Option<Validation>, LedgerError> {
     if let Some(green) = first_green(handle, from)? {
-        let since = Some(green.verdict.at);
+        let since = Some(decided_at(state, &green)?);
         let request = Some(green.verdict.request);
         return Ok(Some(Validation {
             state: StepState::Green,
@@ -42,14 +42,25 @@ pub(super) fn validation(
         }
     }
     let Some(commit) = candidates.first().or(queue.head()).cloned() else { return Ok(None) };
-    let why = validation::why(state, &commit, None)?;
+    let why = validation::why(state, handle.settings.builder(), &commit, None)?;
     let since = why.request.as_ref().map(|request| request.state_since);
     let (name, since) = match (why.reason, red) {
         (Reason::Building, _) => (StepState::Building, since),
         (Reason::Paused | Reason::WaitingForSlot | Reason::WaitingForRunner, _) => (StepState::Waiting, since),
-        (_, Some(red)) => (StepState::Red, Some(red.verdict.at)),
+        (Reason::WaitingForReport, _) => (StepState::Waiting, None),
+        (_, Some(red)) => (StepState::Red, Some(decided_at(state, &red)?)),
         (_, None) => (StepState::NeverChecked, None),
     };
     let request = why.request.map(|request| request.number);
     Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence }))
+}
+
+/// A poll may record a verdict days after its build.
+fn decided_at(
+    state: &LocalState<'_>,
+    LineVerdict { commit, verdict, .. }: &LineVerdict,
+) -> Result<UnixNanos, LedgerError> {
+    let checks = state.checks(commit)?.unwrap_or_default();
+    let reported = checks.decisive().filter(|result| result.colour == verdict.colour);
+    Ok(reported.map_or(verdict.at, |result| result.at.min(verdict.at)))
 }

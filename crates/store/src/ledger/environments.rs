@@ -1,7 +1,9 @@
 //! Reads environments and their histories.
 
+use std::iter;
+
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName};
+use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Place, TieBreak};
 use plimsoll_domain::ledger::{Key, Row, Rows as _, Sequence};
 
 use super::{Ledger, LedgerError, layout};
@@ -25,8 +27,28 @@ impl Ledger {
         self.scan_rows(tenant, (range, Direction::Forward), environment).take(limit).collect()
     }
 
-    /// The deployments of an environment before an event, newest first, also those from before it was deleted.
+    /// The deployments of an environment before a place, newest first, also those from before it was deleted.
     pub fn deployments(
+        &self,
+        tenant: &TenantId,
+        name: &EnvironmentName,
+        before: Option<Place>,
+    ) -> impl Iterator<Item = Result<Deployment, LedgerError>> {
+        let prefix = layout::timed_deployments(tenant, name);
+        let end = before.map(|before| [&prefix[..], &before.at.get().saturating_add(1).to_be_bytes()].concat());
+        let timed =
+            self.scan_rows(tenant, (KeyRange::prefix_before(&prefix, end), Direction::Backward), Row::into_deployment);
+        let event = match before.map(|before| before.tie_break) {
+            Some(TieBreak::Untimed(event)) => Some(event),
+            Some(TieBreak::Timed(_)) | None => None,
+        };
+        let is_too_new = move |found: &Deployment| before.is_some_and(|before| found.place() >= before);
+        merge_histories(timed, self.untimed_deployments(tenant, name, event))
+            .skip_while(move |found| found.as_ref().is_ok_and(is_too_new))
+    }
+
+    /// Those before an event that were reported without a time.
+    pub(super) fn untimed_deployments(
         &self,
         tenant: &TenantId,
         name: &EnvironmentName,
@@ -34,9 +56,21 @@ impl Ledger {
     ) -> impl Iterator<Item = Result<Deployment, LedgerError>> {
         let before = before.map(|before| layout::row(tenant, &Key::Deployment(name.clone(), before)));
         let range = KeyRange::prefix_before(&layout::deployments(tenant, name), before);
-        let pick = |row| if let Row::Deployment(_, deployment) = row { Some(deployment) } else { None };
-        self.scan_rows(tenant, (range, Direction::Backward), pick)
+        self.scan_rows(tenant, (range, Direction::Backward), Row::into_deployment)
     }
+}
+
+/// Merges two lists of deployments that both have the newest first. An error comes as soon as it is met.
+pub fn merge_histories(
+    left: impl Iterator<Item = Result<Deployment, LedgerError>>,
+    right: impl Iterator<Item = Result<Deployment, LedgerError>>,
+) -> impl Iterator<Item = Result<Deployment, LedgerError>> {
+    let (mut left, mut right) = (left.peekable(), right.peekable());
+    iter::from_fn(move || match (left.peek(), right.peek()) {
+        (Some(Ok(older)), Some(Ok(newer))) if older.place() < newer.place() => right.next(),
+        (None, _) | (_, Some(Err(_))) => right.next(),
+        _ => left.next(),
+    })
 }
 
 fn environment(row: Row) -> Option<Environment> {

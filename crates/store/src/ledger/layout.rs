@@ -12,7 +12,7 @@
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::DirectiveId;
-use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::ledger::environments::{EnvironmentName, ReportId};
 use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
 use plimsoll_domain::ledger::validation::{QueueKey, QueueName};
 use plimsoll_domain::ledger::{CommandId, Digest, Key, Sequence};
@@ -68,6 +68,10 @@ const MERGED_BY: u8 = 29;
 const ENVIRONMENT: u8 = 30;
 const DEPLOYMENT: u8 = 31;
 const EPOCHS: u8 = 32;
+const TIMED_DEPLOYMENT: u8 = 33;
+const DEPLOYMENT_REPORT: u8 = 34;
+const TIMELINE: u8 = 35;
+const CHECKS: u8 = 36;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -144,7 +148,16 @@ pub(super) fn environments(tenant: &TenantId) -> Vec<u8> {
     key(tenant, &[&[ENVIRONMENT]])
 }
 
-/// The prefix of an environment's deployments, in their order.
+/// The prefix of an environment's deployments that were reported with a time, in their order.
+pub(super) fn timed_deployments(tenant: &TenantId, environment: &EnvironmentName) -> Vec<u8> {
+    key(tenant, &[&[TIMED_DEPLOYMENT], environment.as_str().as_bytes(), &[0]])
+}
+
+fn report(id: ReportId) -> Vec<u8> {
+    [&[id.source as u8][..], &id.number.to_be_bytes()].concat()
+}
+
+/// The prefix of its other deployments, in their order.
 pub(super) fn deployments(tenant: &TenantId, environment: &EnvironmentName) -> Vec<u8> {
     key(tenant, &[&[DEPLOYMENT], environment.as_str().as_bytes(), &[0]])
 }
@@ -217,6 +230,13 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
             key(tenant, &[&[MERGED_BY], commit.as_str().as_bytes(), &[0], url.as_str().as_bytes()])
         }
         Key::Environment(name) => key(tenant, &[&[ENVIRONMENT], name.as_str().as_bytes()]),
+        Key::TimedDeployment(name, at, id) => {
+            [&timed_deployments(tenant, name)[..], &at.get().to_be_bytes(), &report(*id)].concat()
+        }
+        Key::DeploymentReport(name, id) => {
+            key(tenant, &[&[DEPLOYMENT_REPORT], name.as_str().as_bytes(), &[0], &report(*id)])
+        }
+        Key::Timeline(name) => key(tenant, &[&[TIMELINE], name.as_str().as_bytes()]),
         Key::Epochs => key(tenant, &[&[EPOCHS]]),
         Key::Deployment(name, event) => {
             key(tenant, &[&[DEPLOYMENT], name.as_str().as_bytes(), &[0], &event.number().to_be_bytes()])
@@ -233,6 +253,7 @@ pub(super) fn queue_row(tenant: &TenantId, queue: &QueueName, of: &QueueKey) -> 
         QueueKey::Location(commit) => locations(tenant, queue, commit.as_str()),
         QueueKey::CommitRequests(commit) => key(COMMIT_REQUESTS, commit.as_str().as_bytes()),
         QueueKey::Verdict(position) => key(VERDICT, &position.number().to_be_bytes()),
+        QueueKey::Checks(commit) => key(CHECKS, commit.as_str().as_bytes()),
         QueueKey::Webhook(name) => key(WEBHOOK, name.as_str().as_bytes()),
     }
 }

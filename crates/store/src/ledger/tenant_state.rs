@@ -1,6 +1,7 @@
 //! The state of one tenant, as commands are decided on it.
 
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::environments::{Deployment, EnvironmentName};
 use plimsoll_domain::ledger::{Key, Origin, Row, Rows, Sequence};
 use plimsoll_wire::record::ledger::{decode_event, decode_row};
 
@@ -33,6 +34,10 @@ impl Rows for TenantState {
     fn origin(&self, event: Sequence) -> Result<Option<Origin>, LedgerError> {
         let value = self.ledger.engine().get(Table::LedgerEvent, &layout::event(&self.tenant, event))?;
         Ok(value.map(|value| decode_event(&value)).transpose()?.map(|event| event.origin))
+    }
+
+    fn untimed_deployments(&self, name: &EnvironmentName, limit: usize) -> Result<Vec<Deployment>, LedgerError> {
+        self.ledger.untimed_deployments(&self.tenant, name, None).take(limit).collect()
     }
 
     fn damaged(&self, what: &'static str) -> LedgerError {

@@ -21,11 +21,19 @@ impl Projections {
     /// # Panics
     /// If one of them is longer than [`NOTE_BYTES_MAX`].
     pub async fn set_notes(&self, notes: Vec<(&str, Vec<u8>)>) -> Result<(), WriteError> {
+        self.change_notes(notes.into_iter().map(|(name, note)| (name, Some(note))).collect()).await
+    }
+
+    /// The same, where `None` removes a note.
+    ///
+    /// # Panics
+    /// If one of them is longer than [`NOTE_BYTES_MAX`].
+    pub async fn change_notes(&self, notes: Vec<(&str, Option<Vec<u8>>)>) -> Result<(), WriteError> {
         assert!(
-            notes.iter().all(|(_, note)| note.len() <= NOTE_BYTES_MAX),
+            notes.iter().flat_map(|(_, note)| note).all(|note| note.len() <= NOTE_BYTES_MAX),
             "a note has at most {NOTE_BYTES_MAX} bytes"
         );
-        let notes = notes.into_iter().map(|(name, note)| (layout::note(name), Some(note)));
+        let notes = notes.into_iter().map(|(name, note)| (layout::note(name), note));
         self.write_durably(Work::Meta(notes.collect())).await
     }
 }

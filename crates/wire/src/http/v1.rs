@@ -10,6 +10,7 @@ mod ledger;
 mod overview;
 mod packages;
 mod produced_ref;
+mod reports;
 mod repositories;
 mod states;
 mod validation;
@@ -26,7 +27,9 @@ pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
     DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
 };
-pub use environments::{Deployment, DeploymentPage, Environment, EnvironmentPage, PutEnvironment};
+pub use environments::{
+    Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
+};
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
 pub use overview::{
     Activity, ActivityList, ArtifactConflicts, ConflictList, DirectiveFolder, DirectiveLeaf, EventOrigin, NameList,
@@ -37,12 +40,13 @@ pub use packages::{
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
     PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
 };
+pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
 pub use repositories::{Repository, RepositoryPage};
 use states::typed_fields;
 pub use states::{
-    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, EvidenceKind, LedgerState, MatchKind,
-    MemberState, NodeState, OutcomeReason, PullRequestState, RefReason, RepositoryState, RequestState, RunnerKind,
-    StepKind, StepState, Strategy, WaitKind,
+    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, EvidenceKind, LedgerState,
+    MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState, RefReason, RepositoryState, RequestState,
+    RunnerKind, SourceKind, StepKind, StepState, Strategy, WaitKind,
 };
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
@@ -294,6 +298,12 @@ pub struct ClusterStatus {
     pub ledger: Option<LedgerStatus>,
     /// The other members. Those that have left or were removed are last.
     pub members: Vec<ClusterMember>,
+    /// The webhooks, forges and URLs from which this node gets facts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourceStatus>,
+    /// The reports that this node has accepted without a quorum. Absent if none waits, and none was refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<BacklogStatus>,
 }
 
 /// A member, as another node sees it.

@@ -4,11 +4,13 @@
 //! another one since. Terms, places and ballots are those of Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus
 //! Algorithm", USENIX ATC 2014).
 
+mod backlog;
 mod command;
 mod decided;
 mod encoding;
 mod messages;
 
+pub use self::backlog::{decode_backlog_bounds, decode_kept_command, encode_backlog_bounds, encode_kept_command};
 pub use self::decided::Decided;
 pub use self::encoding::{decode_answer, decode_question, encode_answer, encode_question};
 pub use self::messages::{Answer, LeaseCall, Question, Reached, known_since};

@@ -1,9 +1,11 @@
 //! The commands of environments.
 
 use super::environment::{EnvironmentName, EnvironmentUrl};
+use super::timing::{ReportId, Source, Timing};
 use crate::digester::Digester;
 use crate::ledger::numbers::Expected;
 use crate::ledger::packages::{PackageId, Subject};
+use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
@@ -14,10 +16,14 @@ pub enum Command {
         target: Target,
         url: Option<EnvironmentUrl>,
         expected: Expected,
+        /// Without it, the report replaces what ran.
+        timing: Option<Timing>,
     },
     Delete {
         name: EnvironmentName,
         expected: Expected,
+        /// Whether the time of the deletion is kept for late reports. That needs all members to know such reports.
+        keeps_time: bool,
     },
 }
 
@@ -30,9 +36,20 @@ pub enum Target {
 }
 
 impl Command {
+    /// Gives a deployment a time, and an id by its content. `claimed` is the sender's own time, from which `at` was derived.
+    #[must_use]
+    pub fn timed(mut self, source: Source, at: UnixNanos, claimed: Option<UnixNanos>) -> Self {
+        let report = ReportId::of_content(source, self.digest(), claimed.unwrap_or(at));
+        if let Self::Deploy { timing, .. } = &mut self {
+            *timing = Some(Timing { report, at, claimed });
+        }
+        self
+    }
+
+    /// Covers only what the sender has chosen, so a retry at another time or node has the same one.
     pub(in crate::ledger) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll environments command 1");
-        let (Self::Deploy { name, expected, .. } | Self::Delete { name, expected }) = self;
+        let (Self::Deploy { name, expected, .. } | Self::Delete { name, expected, .. }) = self;
         digester.text(name.as_str());
         expected.add_to(&mut digester);
         if let Self::Deploy { target, url, .. } = self {
@@ -42,13 +59,16 @@ impl Command {
             };
             [kind, &text, url.as_ref().map_or("", EnvironmentUrl::as_str)].iter().for_each(|text| digester.text(text));
         }
+        if let Self::Deploy { timing: Some(Timing { claimed: Some(claimed), .. }), .. } = self {
+            digester.number(claimed.get());
+        }
         digester.finish_128()
     }
 
     pub(in crate::ledger) fn event_bytes(&self) -> usize {
         match self {
-            // A subject, the name of a package, and ids.
-            Self::Deploy { url, .. } => 1_024 + url.as_ref().map_or(0, |url| url.as_str().len()),
+            // A subject, the name of a package, and ids: of the report, and of what runs afterwards.
+            Self::Deploy { url, .. } => 2 * (1_024 + url.as_ref().map_or(0, |url| url.as_str().len())),
             Self::Delete { .. } => 0,
         }
     }

@@ -1,5 +1,6 @@
 //! An environment and its deployments.
 
+use super::timing::{ReportId, Source};
 use crate::id::check_plain;
 use crate::ledger::command::Actor;
 use crate::ledger::numbers::{Epochs, Sequence, Version};
@@ -33,7 +34,8 @@ pub struct Environment {
 /// One report of what runs in an environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Deployment {
-    /// The event that recorded it.
+    /// The event that recorded it. A repeat has that of the deployment that it repeats, and a late report from before a deletion has
+    /// that of the deletion.
     pub sequence: Sequence,
     /// The package, unless only a commit was reported.
     pub package: Option<DeployedPackage>,
@@ -42,6 +44,21 @@ pub struct Deployment {
     pub url: Option<EnvironmentUrl>,
     pub deployed_by: Actor,
     pub deployed_at: UnixNanos,
+    /// `None` if it was reported without a time.
+    pub report: Option<ReportId>,
+}
+
+/// The position of a deployment in a history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub at: UnixNanos,
+    pub tie_break: TieBreak,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TieBreak {
+    Timed(ReportId),
+    Untimed(Sequence),
 }
 
 /// The names of a package, which outlive it in the history.
@@ -53,6 +70,25 @@ pub struct DeployedPackage {
 }
 
 impl Deployment {
+    pub fn source(&self) -> Source {
+        self.report.map_or(Source::Job, |report| report.source)
+    }
+
+    pub fn place(&self) -> Place {
+        Place { at: self.deployed_at, tie_break: self.report.map_or(TieBreak::Untimed(self.sequence), TieBreak::Timed) }
+    }
+
+    /// Whether both say that the same thing runs. A job's report never equals a forge's, as it has to replace that.
+    pub fn is_same(&self, other: &Self) -> bool {
+        (&self.package, &self.subject, &self.url) == (&other.package, &other.subject, &other.url)
+            && self.source().is_forge() == other.source().is_forge()
+    }
+
+    /// A report without a time was a change when it was recorded, and stays one.
+    pub(super) fn repeats(&self, other: &Self) -> bool {
+        self.report.is_some() && self.is_same(other)
+    }
+
     /// The version of the environment while this runs. It is the number of the event, above the floor of its epoch. So an environment
     /// that is deleted and created again never repeats a version.
     pub fn version_in(&self, epochs: &Epochs) -> Version {

@@ -1,11 +1,13 @@
 //! Judges the commands of environments.
 
-use super::Event;
 use super::command::{Command, Target};
-use super::environment::{DeployedPackage, Deployment, Environment};
-use super::retained_packages::retained;
+use super::environment::{DeployedPackage, Deployment, Environment, EnvironmentName};
+use super::retained_packages::{retained, retained_by_time};
+use super::timeline::{Effect, Timeline};
+use super::timing::{ReportId, Source};
+use super::{Event, Reported};
 use crate::ledger::event::{EventBody, Origin};
-use crate::ledger::numbers::Sequence;
+use crate::ledger::numbers::{Expected, Sequence};
 use crate::ledger::packages::Subject;
 use crate::ledger::rows::{self, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
@@ -17,35 +19,73 @@ pub(in crate::ledger) fn judge<State: Rows>(
     sequence: Sequence,
     origin: &Origin,
 ) -> Result<Ruling, State::Error> {
-    let (Command::Deploy { name, expected, .. } | Command::Delete { name, expected }) = command;
+    let (Command::Deploy { name, expected, .. } | Command::Delete { name, expected, .. }) = command;
     let before = rows::environment(state, name)?;
     let epochs = rows::epochs(state)?;
-    if let Some(refusal) =
-        Refusal::of_precondition(expected, before.as_ref().map(|before| before.current.version_in(&epochs)))
-    {
+    let version = before.as_ref().map(|before| before.current.version_in(&epochs));
+    if let Some(refusal) = Refusal::of_precondition(expected, version) {
         return Ok(Ruling::Refused(refusal));
     }
-    let Command::Deploy { target, url, .. } = command else {
-        return Ok(match before {
-            Some(_) => Ruling::Event(EventBody::Environments(Event::Deleted(name.clone()))),
-            None => Ruling::Refused(Refusal::NotThere),
-        });
+    // Without a timeline, a command that older members know must lead to an event that they know.
+    let timeline = rows::timeline(state, name)?;
+    let now = timeline.as_ref().map_or(origin.created_at, |timeline| timeline.next_time(origin.created_at));
+    let (target, url, timing) = match command {
+        Command::Deploy { target, url, timing, .. } => (target, url.clone(), timing),
+        Command::Delete { .. } if before.is_none() => return Ok(Ruling::Refused(Refusal::NotThere)),
+        Command::Delete { keeps_time, .. } => {
+            return Ok(event(Event::Deleted(name.clone(), (*keeps_time || timeline.is_some()).then_some(now))));
+        }
     };
     let (package, subject) = match resolve(state, target)? {
         Ok(resolved) => resolved,
         Err(refusal) => return Ok(Ruling::Refused(refusal)),
     };
-    let is_same =
-        |current: &&Deployment| (&current.package, &current.subject, &current.url) == (&package, &subject, url);
-    if let Some(current) = before.as_ref().map(|before| &before.current).filter(is_same) {
-        return Ok(Ruling::AlreadyDone(current.sequence));
+    let deployed_by = origin.actor.clone();
+    let untimed = Deployment { sequence, package, subject, url, deployed_by, deployed_at: now, report: None };
+    let running = before.as_ref().map(|before| &before.current);
+    let (report, at) = match (timing, running.filter(|running| running.is_same(&untimed))) {
+        (Some(timing), _) => (timing.report, timing.at),
+        (None, Some(_)) if timeline.is_some() => (ReportId::of_content(Source::Job, origin.command_digest, now), now),
+        (None, Some(same)) => return Ok(Ruling::AlreadyDone(same.sequence)),
+        (None, None) => return Ok(event(Event::Deployed(Box::new(replaced(name, before, untimed))))),
+    };
+    let outranking = running.filter(|running| report.source.is_forge() && !running.source().is_forge());
+    if let Some(by) = rows::deployment_report(state, name, report)?.or(outranking.map(|running| running.sequence)) {
+        return Ok(Ruling::AlreadyDone(by));
     }
-    let created_by = before.as_ref().map_or(sequence, |before| before.created_by);
-    let retained = retained(package.as_ref().map(|package| package.id), before.map(|before| before.retained));
-    let (deployed_by, deployed_at) = (origin.actor.clone(), origin.created_at);
-    let current = Deployment { sequence, package, subject, url: url.clone(), deployed_by, deployed_at };
-    let environment = Environment { name: name.clone(), created_by, current, retained };
-    Ok(Ruling::Event(EventBody::Environments(Event::Deployed(Box::new(environment)))))
+    let timeline = timeline.map_or_else(|| Timeline::of(state, name), Ok)?;
+    // The clock of the node that took the report may be ahead.
+    let deployed_at = at.min(timeline.next_time(origin.created_at));
+    Ok(match inserted(state, timeline, before, Deployment { deployed_at, report: Some(report), ..untimed })? {
+        (Effect::Late, _) if *expected != Expected::Unsaid => {
+            Ruling::Refused(version.map_or(Refusal::NotThere, |present| Refusal::OtherVersion { present }))
+        }
+        (effect, reported) => event(Event::Reported(effect, Box::new(reported))),
+    })
+}
+
+const fn event(event: Event) -> Ruling {
+    Ruling::Event(EventBody::Environments(event))
+}
+
+fn replaced(name: &EnvironmentName, before: Option<Environment>, current: Deployment) -> Environment {
+    let created_by = before.as_ref().map_or(current.sequence, |before| before.created_by);
+    let retained = retained(current.package.as_ref().map(|package| package.id), before.map(|before| before.retained));
+    Environment { name: name.clone(), created_by, current, retained }
+}
+
+fn inserted<State: Rows>(
+    state: &State,
+    mut timeline: Timeline,
+    before: Option<Environment>,
+    deployment: Deployment,
+) -> Result<(Effect, Reported), State::Error> {
+    let effect = timeline.insert(deployment.clone());
+    let created_by = before.as_ref().map_or(deployment.sequence, |before| before.created_by);
+    let retained = retained_by_time(state, &timeline, &before.map(|before| before.retained).unwrap_or_default())?;
+    let current = timeline.history().next_back().cloned();
+    let environment = current.map(|current| Environment { name: timeline.name.clone(), created_by, current, retained });
+    Ok((effect, Reported { name: timeline.name, deployment, environment }))
 }
 
 type Resolved = Result<(Option<DeployedPackage>, Subject), Refusal>;

@@ -1,5 +1,7 @@
 //! Deployments, and the packages that they keep from expiring.
 
+mod timed;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -62,7 +64,7 @@ impl Ledger {
             0 => Target::Commit(Subject::parse("4f1c2e9").unwrap()),
             number => Target::Package(PackageId::new(number)),
         };
-        self.submit(Command::Deploy { name: name(to), target, url: None, expected })
+        self.submit(Command::Deploy { name: name(to), target, url: None, expected, timing: None })
     }
 
     fn deploy(&mut self, to: &str, package: u64) -> Result<Sequence, Refusal> {
@@ -70,7 +72,7 @@ impl Ledger {
     }
 
     fn delete(&mut self, environment: &str) -> Result<Sequence, Refusal> {
-        self.submit(Command::Delete { name: name(environment), expected: Expected::Unsaid })
+        self.submit(Command::Delete { name: name(environment), expected: Expected::Unsaid, keeps_time: true })
     }
 
     fn expire(&mut self, number: u64) -> Result<Sequence, Refusal> {

@@ -1,7 +1,8 @@
 //! The commands of a queue.
 
 use super::attempt::{AttemptEnd, Run};
-use super::commit::Commit;
+use super::checks::CheckResult;
+use super::commit::{Colour, Commit};
 use super::names::{CommitId, Label, LinePosition, Mark, QueueName, RequestNumber};
 use super::queue::Promotion;
 use crate::digester::Digester;
@@ -57,6 +58,15 @@ pub enum Action {
     },
     /// Ends an attempt.
     Finish { attempt: AttemptId, end: AttemptEnd },
+    /// Records a result of the team's own CI. If the commit is not on the line yet, its verdict counts once it is.
+    Report {
+        commit: CommitId,
+        result: CheckResult,
+        /// `checks` of the configuration.
+        required: Vec<Label>,
+    },
+    /// Cancels all requests that wait or build, as the queue takes reports now.
+    CancelBuilds,
     /// Records why the branch cannot be read, or that it can be read again.
     ReportSource(Option<Label>),
     /// Records the result of moving the promoted ref.
@@ -82,12 +92,13 @@ pub struct LineUpdate {
 }
 
 impl Command {
-    /// A digest of the part that a client chooses. Only ingests and pauses have idempotency keys; all others have random ids.
+    /// A digest of the part that a client chooses. Only ingests, pauses and reports have idempotency keys; all others have random ids.
     pub(in crate::ledger) fn digest(&self) -> u128 {
         let (name, flag) = match &self.action {
             // Without the head: a retry gets the first answer, also if the branch has moved.
             Action::Ingest { force_full, .. } => ("ingest", *force_full),
             Action::Pause(is_paused) => ("pause", *is_paused),
+            Action::Report { commit, result, .. } => (commit.as_str(), result.colour == Colour::Green),
             _ => ("internal", false),
         };
         let mut digester = Digester::new("plimsoll validation command 1");
@@ -98,7 +109,11 @@ impl Command {
     }
 
     pub(in crate::ledger) fn event_bytes(&self) -> usize {
-        let Action::UpdateLine { update, .. } = &self.action else { return EVENT_BYTES_USUAL };
-        EVENT_BYTES_USUAL + update.commits.iter().map(Commit::event_bytes).sum::<usize>()
+        let further_bytes = match &self.action {
+            Action::UpdateLine { update, .. } => update.commits.iter().map(Commit::event_bytes).sum(),
+            Action::Report { required, .. } => required.len() * 2 * Label::BYTES_MAX,
+            _ => 0,
+        };
+        EVENT_BYTES_USUAL + further_bytes
     }
 }

@@ -40,7 +40,7 @@ pub struct Location {
 pub enum Colour {
     /// A build succeeded.
     Green,
-    /// Two builds failed.
+    /// Two builds failed, or one that was reported.
     Red,
 }
 

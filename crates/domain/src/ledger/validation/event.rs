@@ -1,5 +1,6 @@
 //! The events of a queue.
 
+use super::checks::Checks;
 use super::command::LineUpdate;
 use super::names::{CommitId, Label, QueueName, RequestNumber};
 use super::queue::Queue;
@@ -23,7 +24,7 @@ pub struct Event {
 /// The kind of an event. Each belongs to one [`Action`](super::command::Action).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause {
-    /// The queue was created, paused or resumed, or has another number of slots.
+    /// The queue was created, paused or resumed, or has another number of slots or another runner.
     Configured,
     /// The branch has moved.
     LineUpdated(LineUpdate),
@@ -33,6 +34,8 @@ pub enum Cause {
     /// A build was found at its CI system, or has started.
     AttemptProgressed,
     AttemptFinished,
+    /// The team's own CI has reported on this commit, which has these results now.
+    CheckReported(CommitId, Checks),
     /// Reading the branch has failed, or works again.
     SourceReported,
     /// The promoted ref was moved, or that has failed.

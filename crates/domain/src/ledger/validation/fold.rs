@@ -6,7 +6,7 @@ use super::commit::{CommitRequests, LineVerdict};
 use super::event::{Cause, Event};
 use super::line;
 use super::queue_state::QueueState;
-use super::row::QueueRow;
+use super::row::{QueueKey, QueueRow};
 use crate::ledger::rows::{Change, Key, Row, Rows};
 
 pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<Change>, State::Error> {
@@ -31,6 +31,15 @@ pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Res
             put(QueueRow::Verdict(LineVerdict { position, commit: commit.clone(), verdict }));
         }
         put(QueueRow::Request(request.clone()));
+    }
+    if let Cause::CheckReported(commit, checks) = &event.cause {
+        put(QueueRow::Checks(commit.clone(), checks.clone()));
+        if state.checks(commit)?.is_some_and(|before| checks.withdraw_verdict_of(&before))
+            && let Some(requests) = state.commit_requests(commit)?
+        {
+            put(QueueRow::CommitRequests(commit.clone(), CommitRequests { verdict: None, ..requests }));
+            rows.extend(state.position(commit)?.map(|position| (QueueKey::Verdict(position), None)));
+        }
     }
     let change = |(key, row)| match row {
         Some(row) => Change::Put(Row::Validation(event.name.clone(), row)),

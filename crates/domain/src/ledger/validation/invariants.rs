@@ -38,7 +38,7 @@ pub(in crate::ledger) fn check(state: &QueueState<'_, impl Rows<Error = Infallib
             let newest = if indexed.verdict.colour == Colour::Green { queue.last_green } else { queue.last_validated };
             assert!(newest.is_some_and(|newest| newest.position >= indexed.position), "the queue overlooks {row:?}");
         }
-        QueueRow::Webhook(..) => {}
+        QueueRow::Webhook(..) | QueueRow::Checks(..) => {}
     }
 }
 

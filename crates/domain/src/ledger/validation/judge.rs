@@ -3,12 +3,12 @@
 use super::attempt::{Attempt, AttemptEnd};
 use super::command::{Action, AttemptId, Command};
 use super::event::Cause;
-use super::line;
 use super::names::{CommitId, Label};
 use super::queue::{Queue, SLOTS_MAX, WAITING_MAX};
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
 use super::scheduling::Scheduler;
+use super::{external, line};
 use crate::ledger::event::EventBody;
 use crate::ledger::numbers::Sequence;
 use crate::ledger::rows::Rows;
@@ -29,7 +29,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
         (None, Action::Configure { .. }) => Queue::default(),
         (None, _) => return Ok(Ruling::Refused(Refusal::NotThere)),
     };
-    let scheduler = Scheduler::new(&state, queue.clone(), sequence, times);
+    let mut scheduler = Scheduler::new(&state, queue.clone(), sequence, times);
     match command.action.clone() {
         Action::Configure { slots } => {
             replace(scheduler, Queue { slots: slots.clamp(1, SLOTS_MAX), ..queue }, Cause::Configured)
@@ -49,6 +49,23 @@ pub(in crate::ledger) fn judge<State: Rows>(
             attempt.started_at = attempt.started_at.or(has_started.then_some(times.event));
         }),
         Action::Finish { attempt, end } => finish(scheduler, attempt, end),
+        Action::Report { commit, result, required } => {
+            let before = state.checks(&commit)?.unwrap_or_default();
+            let checks = before.clone().with(result, required);
+            if checks == before {
+                return Ok(unchanged(&scheduler));
+            }
+            external::record(&mut scheduler, &commit, &before, &checks)?;
+            event(scheduler, Cause::CheckReported(commit, checks))
+        }
+        Action::CancelBuilds => {
+            external::cancel_builds(&mut scheduler)?;
+            if scheduler.has_changed_requests() {
+                event(scheduler, Cause::Configured)
+            } else {
+                Ok(unchanged(&scheduler))
+            }
+        }
         Action::ReportSource(source_error) => {
             replace(scheduler, Queue { source_error, ..queue }, Cause::SourceReported)
         }
@@ -91,7 +108,7 @@ fn ingest<State: Rows>(
     };
     let request = match scheduler.state.latest_request(head)? {
         Some(latest) if !needs_another(&latest) => latest,
-        previous => scheduler.accept(commit, previous.as_ref())?,
+        previous => scheduler.accept(commit.id, commit.title, previous.as_ref())?,
     };
     let (number, accepted_by) = (request.number, request.accepted_by);
     scheduler.supersede_with(number)?;

@@ -69,15 +69,7 @@ pub(super) fn updated<State: Rows>(
 
     if queue.last_validated.take_if(|last| last.position > keep).is_some() {
         queue.last_green.take_if(|last| last.position > keep);
-        queue.last_validated.clone_from(&queue.last_green);
-        for position in (oldest..=keep.number()).rev().map(LinePosition::new) {
-            if queue.last_green.as_ref().is_some_and(|green| green.position >= position) {
-                break;
-            }
-            if let Some(verdict) = state.verdict(position)? {
-                queue.record(&verdict);
-            }
-        }
+        record_verdicts_before(state, &mut queue, keep.next())?;
     }
     for (position, commit) in new_commits(update) {
         if let Some(verdict) = earlier_verdict(state, position, commit)? {
@@ -87,6 +79,27 @@ pub(super) fn updated<State: Rows>(
     // Without a green commit a failed promotion is not retried, so its error would stay.
     queue.promotion.take_if(|promotion| promotion.error.is_some() && queue.last_green.is_none());
     Ok(Some(queue))
+}
+
+/// Works out last green and the last verdict anew, after the queue has lost them at a position or beyond it.
+pub(super) fn record_verdicts_before<State: Rows>(
+    state: &QueueState<'_, State>,
+    queue: &mut Queue,
+    end: LinePosition,
+) -> Result<(), State::Error> {
+    if queue.last_validated.is_none() {
+        queue.last_validated.clone_from(&queue.last_green);
+    }
+    let first = state.queue()?.and_then(|stored| stored.line).map_or(end, |line| line.first);
+    for position in (first.number()..end.number()).rev().map(LinePosition::new) {
+        if queue.last_green.as_ref().is_some_and(|green| green.position >= position) {
+            break;
+        }
+        if let Some(verdict) = state.verdict(position)? {
+            queue.record(&verdict);
+        }
+    }
+    Ok(())
 }
 
 /// The rows that an update changes, with `None` for one that goes. `first` is the oldest position afterwards.

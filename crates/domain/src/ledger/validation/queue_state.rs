@@ -1,5 +1,6 @@
 //! Typed reads of the rows of one queue.
 
+use super::checks::Checks;
 use super::commit::{Commit, CommitRequests, LineVerdict, Location};
 use super::names::{CommitId, Label, LinePosition, QueueName, RequestNumber};
 use super::queue::Queue;
@@ -71,6 +72,11 @@ impl<State: Rows> QueueState<'_, State> {
     /// The verdict of the commit at a position of the line.
     pub fn verdict(&self, position: LinePosition) -> Result<Option<LineVerdict>, State::Error> {
         read!(self, Verdict(position))
+    }
+
+    /// The results that were reported for a commit.
+    pub fn checks(&self, commit: &CommitId) -> Result<Option<Checks>, State::Error> {
+        read!(self, Checks(commit.clone()))
     }
 
     /// The last event that a webhook is done with.

@@ -1,5 +1,6 @@
 //! The rows that one queue has in the state of its tenant.
 
+use super::checks::Checks;
 use super::commit::{Commit, CommitRequests, LineVerdict, Location};
 use super::names::{CommitId, Label, LinePosition, RequestNumber};
 use super::queue::Queue;
@@ -19,6 +20,8 @@ pub enum QueueKey {
     Verdict(LinePosition),
     /// The last event that a webhook is done with.
     Webhook(Label),
+    /// The results that were reported for a commit.
+    Checks(CommitId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +33,7 @@ pub enum QueueRow {
     CommitRequests(CommitId, CommitRequests),
     Verdict(LineVerdict),
     Webhook(Label, Sequence),
+    Checks(CommitId, Checks),
 }
 
 impl QueueRow {
@@ -42,6 +46,7 @@ impl QueueRow {
             Self::CommitRequests(commit, _) => QueueKey::CommitRequests(commit.clone()),
             Self::Verdict(verdict) => QueueKey::Verdict(verdict.position),
             Self::Webhook(name, _) => QueueKey::Webhook(name.clone()),
+            Self::Checks(commit, _) => QueueKey::Checks(commit.clone()),
         }
     }
 }

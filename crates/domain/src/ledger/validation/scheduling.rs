@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use super::commit::{Commit, LineVerdict};
+use super::commit::LineVerdict;
 use super::event::{Cause, Event, Notice};
-use super::names::{CommitId, RequestNumber};
+use super::names::{CommitId, Label, RequestNumber};
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
@@ -39,15 +39,20 @@ impl<'a, State: Rows> Scheduler<'a, State> {
     }
 
     /// Adds a request to those that wait.
-    pub(super) fn accept(&mut self, commit: Commit, previous: Option<&Request>) -> Result<Request, State::Error> {
+    pub(super) fn accept(
+        &mut self,
+        commit: CommitId,
+        title: Label,
+        previous: Option<&Request>,
+    ) -> Result<Request, State::Error> {
         let number = self.queue.latest_request.next_above(rows::epochs(self.state.tenant)?.floor());
         self.queue.latest_request = number;
         self.queue.waiting.push(number);
         let retried = previous.filter(|previous| previous.retry_at.is_some());
         let request = Request {
             number,
-            commit: commit.id,
-            title: commit.title,
+            commit,
+            title,
             previous: previous.map(|previous| previous.number),
             retries: retried.map_or(0, |previous| previous.retries.saturating_add(1)),
             is_forced: false,

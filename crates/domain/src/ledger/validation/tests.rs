@@ -2,6 +2,7 @@
 
 mod cases;
 mod laws;
+mod reports;
 
 use std::time::Duration;
 

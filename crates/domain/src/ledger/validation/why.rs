@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 
 use super::attempt::Attempt;
-use super::commit::LineVerdict;
-use super::names::CommitId;
+use super::checks::Checks;
+use super::commit::{Colour, LineVerdict};
+use super::names::{CommitId, Label};
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
@@ -19,6 +20,14 @@ pub struct Why {
     pub sentence: String,
     /// The latest request for the commit, or for the commit that merged it.
     pub request: Option<Request>,
+}
+
+/// Who builds the commits of a queue.
+#[derive(Debug, Clone, Copy)]
+pub enum Builder<'a> {
+    Runner,
+    /// The team's own CI, with the checks that must pass.
+    External(&'a [Label]),
 }
 
 /// Where a commit stands by itself. A later green commit may contain it all the same.
@@ -36,10 +45,12 @@ pub enum Reason {
     WaitingForSlot,
     /// It has a slot, and no runner has taken it.
     WaitingForRunner,
+    /// The team's own CI has not reported all results.
+    WaitingForReport,
     /// An attempt is open.
     Building,
     Green,
-    /// Its build failed twice.
+    /// Its build failed twice, or was reported to have failed.
     Failed,
     Cancelled,
     /// Too many attempts ended without a result.
@@ -56,6 +67,7 @@ impl Reason {
             Self::Paused => "paused",
             Self::WaitingForSlot => "waiting_for_slot",
             Self::WaitingForRunner => "waiting_for_runner",
+            Self::WaitingForReport => "waiting_for_report",
             Self::Building => "building",
             Self::Green => "green",
             Self::Failed => "failed",
@@ -68,6 +80,7 @@ impl Reason {
 /// Explains a commit. `green` is the earliest green commit that contains it.
 pub fn why<State: Rows>(
     state: &QueueState<'_, State>,
+    builder: Builder<'_>,
     commit: &CommitId,
     green: Option<&LineVerdict>,
 ) -> Result<Why, State::Error> {
@@ -83,7 +96,8 @@ pub fn why<State: Rows>(
         return Ok(Why { reason: Reason::NotOnBranch, sentence: format!("{} {cause}.", commit.short()), request });
     };
     let request = state.latest_request(&on_line.id)?;
-    let (reason, predicate) = describe(state, &queue, request.as_ref())?;
+    let (reason, predicate) = describe(state, &queue, builder, &on_line.id)?;
+    let has_no_build = matches!(reason, Reason::NeverIngested | Reason::Superseded | Reason::WaitingForReport);
     let mut sentence = if on_line.id == *commit {
         format!("{} {predicate}", commit.short())
     } else {
@@ -93,8 +107,8 @@ pub fn why<State: Rows>(
         (Some(green), _) if green.commit != on_line.id => {
             let _ = write!(sentence, "; {} contains it and is green", green.commit.short());
         }
-        (None, Some(head)) if *head != on_line.id && matches!(reason, Reason::NeverIngested | Reason::Superseded) => {
-            let (_, predicate) = describe(state, &queue, state.latest_request(head)?.as_ref())?;
+        (None, Some(head)) if *head != on_line.id && has_no_build => {
+            let (_, predicate) = describe(state, &queue, builder, head)?;
             let _ = write!(sentence, "; the head {} contains it and {predicate}", head.short());
         }
         _ => {}
@@ -103,8 +117,39 @@ pub fn why<State: Rows>(
     Ok(Why { reason, sentence, request })
 }
 
-/// The state of a request, as the rest of a sentence about its commit.
+/// The state of a commit, as the rest of a sentence about it.
 fn describe<State: Rows>(
+    state: &QueueState<'_, State>,
+    queue: &Queue,
+    builder: Builder<'_>,
+    commit: &CommitId,
+) -> Result<(Reason, String), State::Error> {
+    if let Builder::External(required) = builder {
+        let checks =
+            state.checks(commit)?.unwrap_or_else(|| Checks { required: required.to_vec(), results: Vec::new() });
+        // Otherwise its verdict is from the runner that the queue had before.
+        if checks.decisive().is_some() || state.commit_requests(commit)?.is_none_or(|known| known.verdict.is_none()) {
+            return Ok(describe_checks(&checks));
+        }
+    }
+    describe_request(state, queue, state.latest_request(commit)?.as_ref())
+}
+
+fn describe_checks(checks: &Checks) -> (Reason, String) {
+    let Some(result) = checks.decisive() else {
+        let missing: Vec<&str> = checks.missing().map(Label::as_str).collect();
+        let sender = if missing.is_empty() { "its CI".to_owned() } else { missing.join(" and ") };
+        return (Reason::WaitingForReport, format!("has no result from {sender} yet"));
+    };
+    if result.colour == Colour::Green {
+        return (Reason::Green, format!("has been green since {}", time(result.at)));
+    }
+    let check = if result.is_whole_verdict() { "its build" } else { result.check.as_str() };
+    let link = result.link.as_ref().map(|link| format!(" ({link})")).unwrap_or_default();
+    (Reason::Failed, format!("is red: {check} failed at {}{link}", time(result.at)))
+}
+
+fn describe_request<State: Rows>(
     state: &QueueState<'_, State>,
     queue: &Queue,
     request: Option<&Request>,

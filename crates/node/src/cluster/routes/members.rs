@@ -47,6 +47,8 @@ pub(super) async fn get_cluster(app: App, _: Operator, _: NoQuery) -> Result<Res
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ledger: app.ledger.as_ref().map(|ledger| ledger_status(ledger, &app.github)).transpose()?,
         members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
+        sources: app.sources.status(app.ledger.as_ref()),
+        backlog: app.backlog.status(),
     };
     Ok(json(&status))
 }
@@ -117,6 +119,12 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
 )]
 pub(super) async fn post_leave(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
+    let _empty = app.backlog.hold_empty().await.map_err(|reports| {
+        let detail = format!(
+            "its backlog has reports that the ledger lacks ({reports}): see `plimsoll status`. This node has not left"
+        );
+        ApiError::new(Kind::UnderReplicated, detail)
+    })?;
     hand_files_over(&app).await?;
     cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -18,7 +18,7 @@ use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, check_media_type, from_json, parameters, read_up_to};
 use crate::http::ledger::ledger_of;
-use crate::validation::ingest::{Ingest, ingest};
+use crate::validation::ingest::refresh;
 
 static EVENT: HeaderName = HeaderName::from_static("x-github-event");
 static DELIVERY: HeaderName = HeaderName::from_static("x-github-delivery");
@@ -113,10 +113,10 @@ async fn ingest_push(app: &App, tenant: &TenantId, push: &GithubPush) -> Result<
             .as_ref()
             .is_some_and(|repository| push.moves(repository, &queue.settings.branch_ref()))
         {
-            ingests.push(ingest(queue, Ingest::own(queue)));
+            ingests.push(refresh(queue));
         }
     }
-    join_all(ingests).await.into_iter().try_for_each(|ingested| ingested.map(drop))?;
+    join_all(ingests).await.into_iter().collect::<Result<(), _>>()?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -1,4 +1,4 @@
-//! `Prefer: wait` (RFC 7240), and headers of the API's own.
+//! `Prefer` (RFC 7240), and headers of the API's own.
 
 use std::time::Duration;
 
@@ -34,12 +34,22 @@ impl Wait {
     }
 }
 
+pub(crate) const RESPOND_ASYNC: &str = "respond-async";
+
+/// Whether a client accepts that its request takes effect later.
+pub(crate) fn prefers_async(headers: &HeaderMap) -> bool {
+    preferences(headers).any(|preference| preference.trim().eq_ignore_ascii_case(RESPOND_ASYNC))
+}
+
+/// Without their parameters.
+fn preferences(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let lines = headers.get_all(PREFER).iter().filter_map(|line| line.to_str().ok());
+    lines.flat_map(|line| line.split(',')).map(|preference| preference.split(';').next().unwrap_or(""))
+}
+
 /// The wait a client prefers. As RFC 7240 has it, the first one counts, and a preference that cannot be read is none.
 pub(crate) fn preferred_wait(headers: &HeaderMap) -> Option<Wait> {
-    let lines = headers.get_all(PREFER).iter().filter_map(|line| line.to_str().ok());
-    let preferences =
-        lines.flat_map(|line| line.split(',')).map(|preference| preference.split(';').next().unwrap_or(""));
-    let mut waits = preferences.filter_map(|preference| {
+    let mut waits = preferences(headers).filter_map(|preference| {
         let (name, value) = preference.split_once('=')?;
         name.trim().eq_ignore_ascii_case("wait").then(|| value.trim().trim_matches('"'))
     });

@@ -29,11 +29,14 @@ use tower::ServiceExt;
 
 use crate::app::{App, Inner, RequestState};
 use crate::config::CorsOrigins;
+use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::http::access::{Access, BearerToken};
 use crate::http::rate_limits::{Rate, RateLimits};
 use crate::metrics::Metrics;
 use crate::packages::PackageOptions;
+use crate::reports::backlog::Backlog;
+use crate::reports::sources::Sources;
 
 const ALL: &str = "Bearer all-of-it";
 const READ: &str = "Bearer read-only";
@@ -76,6 +79,9 @@ impl Node {
         let tokens: Vec<BearerToken> = tokens.iter().map(|text| text.parse().unwrap()).collect();
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
+            configured_environments: ConfiguredEnvironments::default(),
+            backlog: Backlog::open(&projections).unwrap(),
+            sources: Sources::default(),
             queues: crate::validation::queues::Queues::default(),
             repositories: crate::repositories::all::Repositories::default(),
             indexes: crate::whereabouts::lookup::Indexes::default(),

@@ -68,7 +68,12 @@ impl Poller {
 
 async fn poll(queue: &QueueHandle, head: Option<&CommitId>) -> Result<(), QueueError> {
     let head = head.ok_or_else(|| QueueError::BranchNotFound(queue.settings.branch.clone()))?;
-    if queue.read(|state| needs_ingest(state, head, queue.ledger.now())).await? {
+    let is_due = if queue.settings.is_external {
+        queue.state().await?.head() != Some(head)
+    } else {
+        queue.read(|state| needs_ingest(state, head, queue.ledger.now())).await?
+    };
+    if is_due {
         Box::pin(ingest_without_timeout(queue)).await?;
     }
     Ok(())

@@ -1,17 +1,18 @@
 //! Moves a ref to the last green commit. It is a task of its own, so a failure never blocks the queue.
 //!
-//! The ref moves back only if a force push has removed its commit from the branch, and that commit was green here. A commit of the branch
-//! that is ahead of last green stays, as after a restore. Any other commit is not ours to overwrite.
+//! The ref moves back only from a commit that was green here: if a force push has removed it from the branch, or a later report has
+//! turned it red. Another commit of the branch that is ahead of last green stays, as after a restore. Any other is not ours to overwrite.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::ledger::validation::{Action, Colour, CommitId, Label, Promotion};
 use plimsoll_scm::ScmError;
+use plimsoll_store::ledger::LedgerError;
 use tokio::time::sleep;
 
 use crate::validation::error::{QueueError, is_same_cause};
-use crate::validation::queue_handle::{QueueHandle, RETRY_PAUSE};
+use crate::validation::queue_handle::{LocalState, QueueHandle, RETRY_PAUSE};
 
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
@@ -75,20 +76,20 @@ async fn move_ref(queue: &QueueHandle, reference: &str, green: &CommitId) -> Res
         return Ok(green.clone());
     }
     queue.ledger.catch_up_with_latest().await?;
-    let (state, location, requests) = queue
+    let (state, location, was_green) = queue
         .read(|state| match &current {
-            Some(current) => Ok((state.queue()?, state.location(current)?, state.commit_requests(current)?)),
-            None => Ok((state.queue()?, None, None)),
+            Some(current) => Ok((state.queue()?, state.location(current)?, was_green(state, current)?)),
+            None => Ok((state.queue()?, None, false)),
         })
         .await?;
     let state = state.unwrap_or_default();
     let Some(last_green) = state.last_green.as_ref().filter(|last| last.commit == *green) else {
         return Err(ScmError::RefMoved.into());
     };
-    let was_green =
-        requests.and_then(|requests| requests.verdict).is_some_and(|verdict| verdict.colour == Colour::Green);
     match (&current, location) {
-        (Some(current), Some(location)) if location.position > last_green.position => {
+        (Some(current), Some(location))
+            if location.position > last_green.position && (!was_green || location.is_merged) =>
+        {
             tracing::info!(queue = %name, reference, at = %current, %green, "the promoted ref stays, as it is ahead of last green");
             return Ok(current.clone());
         }
@@ -103,4 +104,16 @@ async fn move_ref(queue: &QueueHandle, reference: &str, green: &CommitId) -> Res
     let from = current.as_ref().map(CommitId::as_str);
     tracing::info!(queue = %name, reference, from, to = %green, "promoted the last green commit");
     Ok(green.clone())
+}
+
+/// Whether a commit has had a green verdict at any time.
+fn was_green(state: &LocalState<'_>, commit: &CommitId) -> Result<bool, LedgerError> {
+    let mut next = state.latest_request(commit)?;
+    while let Some(request) = next {
+        if request.verdict().is_some_and(|verdict| verdict.colour == Colour::Green) {
+            return Ok(true);
+        }
+        next = request.previous.map(|previous| state.known_request(previous)).transpose()?;
+    }
+    Ok(false)
 }

@@ -44,6 +44,10 @@ async fn reconcile(queue: &QueueHandle) -> Result<Vec<RequestNumber>, QueueError
     if state.slots != slots {
         queue.submit_until_decided(Action::Configure { slots }).await?;
     }
+    if queue.settings.is_external && !(state.processing.is_empty() && state.waiting.is_empty()) {
+        queue.submit_until_decided(Action::CancelBuilds).await?;
+        return Ok(Vec::new());
+    }
     Ok(state.processing)
 }
 

@@ -157,6 +157,38 @@ fn head_of(queue: Queue) -> Result<CommitId, ApiError> {
 }
 
 /// The commit that a client names by its id, a URI, its first digits, or a tag.
+pub(super) async fn find_commit(
+    app: &App,
+    queue: &QueueHandle,
+    field: &str,
+    text: &str,
+) -> Result<Option<CommitId>, ApiError> {
+    let tenant = &queue.settings.tenant;
+    let has_queue =
+        |followed: &&Arc<Followed>| followed.queues.iter().any(|own| own.settings.name == queue.settings.name);
+    let followed = app.repositories.of(tenant).iter().find(has_queue);
+    let tag = followed.and_then(|followed| tag_in(app, tenant, followed, text.trim()));
+    let Some(named) = CommitRef::parse(text) else {
+        let rule = "must be a commit id, 7 or more of its first digits, a URI that ends in /<commit id>, or a tag of the repository";
+        let (followed, tag) = followed.zip(tag).ok_or_else(|| invalid(field, rule))?;
+        return tagged(followed, &tag).await?.ok_or_else(|| invalid(field, rule)).map(Some);
+    };
+    let digits = named.digits();
+    match &queue.ledger.ledger().commits_by_prefix(tenant, &queue.settings.name, digits, 2)?[..] {
+        [] => {}
+        [commit] => return Ok(Some(commit.clone())),
+        [one, other, ..] => return Err(invalid(field, format_args!("is ambiguous: it matches {one} and {other}"))),
+    }
+    if let Some(followed) = followed {
+        let history = followed.view(Instant::now()).await?.history;
+        if let Some(commit) = tag.and_then(|tag| history.tagged(&tag)).or_else(|| history.annotated(digits)) {
+            return Ok(Some(commit));
+        }
+    }
+    Ok(CommitId::parse(digits).ok())
+}
+
+/// The same, with 404 for first digits that match no commit.
 async fn resolve(
     app: &App,
     reading: &Reading,
@@ -164,28 +196,7 @@ async fn resolve(
     field: &str,
     text: &str,
 ) -> Result<CommitId, ApiError> {
-    let has_queue =
-        |followed: &&Arc<Followed>| followed.queues.iter().any(|own| own.settings.name == queue.settings.name);
-    let followed = app.repositories.of(&reading.tenant).iter().find(has_queue);
-    let tag = followed.and_then(|followed| tag_in(app, &reading.tenant, followed, text.trim()));
-    let Some(named) = CommitRef::parse(text) else {
-        let rule = "must be a commit id, 7 or more of its first digits, a URI that ends in /<commit id>, or a tag of the repository";
-        let (followed, tag) = followed.zip(tag).ok_or_else(|| invalid(field, rule))?;
-        return tagged(followed, &tag).await?.ok_or_else(|| invalid(field, rule));
-    };
-    let digits = named.digits();
-    match &reading.ledger.ledger().commits_by_prefix(&reading.tenant, &queue.settings.name, digits, 2)?[..] {
-        [] => {}
-        [commit] => return Ok(commit.clone()),
-        [one, other, ..] => return Err(invalid(field, format_args!("is ambiguous: it matches {one} and {other}"))),
-    }
-    if let Some(followed) = followed {
-        let history = followed.view(Instant::now()).await?.history;
-        if let Some(commit) = tag.and_then(|tag| history.tagged(&tag)).or_else(|| history.annotated(digits)) {
-            return Ok(commit);
-        }
-    }
-    CommitId::parse(digits).map_err(|_| reading.not_found(COMMIT_ON_BRANCH))
+    find_commit(app, queue, field, text).await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))
 }
 
 /// The name of the tag that a text would be in this repository.

@@ -143,9 +143,9 @@ async fn receive<Call: DeserializeOwned>(writing: &mut Writing, head: &Parts, bo
 
 fn worker<'a>(app: &'a App, writing: &'a Writing, path: &QueuePath, secret: &str) -> Result<Worker<'a>, ApiError> {
     let queue = path.find(app, &writing.tenant)?;
-    if let Some(runner) = &queue.runner {
+    if queue.runner.is_some() || queue.settings.is_external {
         let detail =
-            format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, runner.name());
+            format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, queue.runner_name());
         return Err(ApiError::new(Kind::OtherRunner, detail));
     }
     if app.is_drill {

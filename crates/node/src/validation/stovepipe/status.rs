@@ -16,7 +16,9 @@ pub(super) fn status(error: impl Into<ApiError>) -> Status {
         (Some(Kind::OutcomeUnknown), _) => {
             return Status::unavailable(format!("{}: repeat the call", SubmitError::OutcomeUnknown));
         }
-        (Some(Kind::BranchNotFound | Kind::CannotForce), _) | (_, 400 | 422) => Code::InvalidArgument,
+        (Some(Kind::BranchNotFound | Kind::CannotForce | Kind::OtherRunner), _) | (_, 400 | 422) => {
+            Code::InvalidArgument
+        }
         (_, 401) => Code::Unauthenticated,
         (_, 403) => Code::PermissionDenied,
         (_, 429 | 507) => Code::ResourceExhausted,

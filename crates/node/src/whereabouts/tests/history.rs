@@ -23,6 +23,8 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::environments::settings::ConfiguredEnvironments;
+use crate::environments::view::Environments;
 use crate::repositories::all::Repositories;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::queue_handle::QueueHandle;
@@ -184,9 +186,9 @@ impl History {
 
     pub(super) async fn ask(&self, indexes: &Indexes, text: &str) -> Option<Whereabouts> {
         let Self { tenant, consensus, projections, queues, .. } = self;
-        answer(&Lookup::new(tenant, consensus, projections, &Repositories::of_queues(queues), indexes), text)
-            .await
-            .unwrap()
+        let (repositories, configured) = (Repositories::of_queues(queues), ConfiguredEnvironments::default());
+        let environments = Environments::new(consensus, tenant, &configured, &repositories, &[]).unwrap();
+        answer(&Lookup::new(tenant, consensus, projections, &repositories, indexes, environments), text).await.unwrap()
     }
 
     pub(super) async fn apply(&mut self, operation: Operation) {
@@ -227,7 +229,7 @@ impl History {
             Operation::Deploy { environment, age, is_package } => self.deploy(environment, age, is_package).await,
             Operation::DeleteEnvironment(environment) => {
                 let (name, expected) = (environment_name(environment), Expected::Unsaid);
-                self.submit(environments::Command::Delete { name, expected }).await;
+                self.submit(environments::Command::Delete { name, expected, keeps_time: false }).await;
             }
         }
     }
@@ -354,6 +356,13 @@ impl History {
             recent(&self.commits, age).map(of_commit)
         };
         let (Some(target), name) = (target, environment_name(environment)) else { return };
-        self.submit(environments::Command::Deploy { name, target, url: None, expected: Expected::Unsaid }).await;
+        self.submit(environments::Command::Deploy {
+            name,
+            target,
+            url: None,
+            expected: Expected::Unsaid,
+            timing: None,
+        })
+        .await;
     }
 }

@@ -79,7 +79,7 @@ pub(super) struct Oracle<'a> {
     /// Oldest first.
     packages: Vec<Package>,
     /// The digits of the commit that each runs.
-    environments: BTreeMap<String, String>,
+    environments: BTreeMap<(Sequence, String), String>,
 }
 
 /// A branch that has a change, or had it.
@@ -106,14 +106,17 @@ impl<'a> Oracle<'a> {
                 EventBody::Validation(event) => oracle.add_validation(*event),
                 EventBody::Packages(event) => oracle.add_packages(event),
                 EventBody::Environments(environments::Event::Deployed(environment)) => {
-                    oracle
-                        .environments
-                        .insert(environment.name.to_string(), digits_of(environment.current.subject.as_str()));
+                    oracle.environments.insert(
+                        (environment.created_by, environment.name.to_string()),
+                        digits_of(environment.current.subject.as_str()),
+                    );
                 }
-                EventBody::Environments(environments::Event::Deleted(name)) => {
-                    oracle.environments.remove(name.as_str());
+                EventBody::Environments(environments::Event::Deleted(name, _)) => {
+                    oracle.environments.retain(|(_, other), _| other != name.as_str());
                 }
-                EventBody::EpochBegun { .. } | EventBody::FoundDone { .. } => {}
+                EventBody::EpochBegun { .. }
+                | EventBody::FoundDone { .. }
+                | EventBody::Environments(environments::Event::Reported(..)) => {}
             }
         }
         let start = Position { sequence: 0, ..history.projections.position() };
@@ -257,7 +260,7 @@ impl<'a> Oracle<'a> {
         };
         summary.waiting_for.take_if(|need| runs_somewhere && is_overtaken(need));
         let mut elsewhere = Vec::new();
-        for (name, digits) in &self.environments {
+        for ((_, name), digits) in &self.environments {
             match places(digits).into_iter().map(|(_, behind)| behind).min() {
                 _ if contains(digits) => summary.add("running", "running", name, digits),
                 _ if landings.is_empty() => {}

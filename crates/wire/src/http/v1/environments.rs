@@ -3,11 +3,32 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What runs in an environment from now on. Give exactly one of `package_id`, `manifest_digest` and `commit`.
+use super::states::{DeploymentSource, typed_fields};
+
+/// What runs in an environment from now on: the fields of a [`DeploymentReport`] that all releases know.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[schema(example = json!({"commit": "acme/web@4f1c2e9", "url": "https://eu.acme.example"}))]
 pub struct PutEnvironment {
+    /// See [`DeploymentReport::package_id`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_id: Option<String>,
+    /// See [`DeploymentReport::manifest_digest`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manifest_digest: Option<String>,
+    /// See [`DeploymentReport::commit`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// See [`DeploymentReport::url`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+}
+
+/// What was deployed to an environment. Give exactly one of `package_id`, `manifest_digest`, `commit` and `image`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = PutEnvironment, example = json!({"commit": "acme/web@4f1c2e9", "url": "https://eu.acme.example"}))]
+#[non_exhaustive]
+pub struct DeploymentReport {
     /// The id of a finalized package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_id: Option<String>,
@@ -23,6 +44,30 @@ pub struct PutEnvironment {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 2048)]
     pub url: Option<String>,
+    /// A container image whose tag is a tag of the repository, or has a commit in it, as `acme/web:main-4f1c2e9`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// When it was deployed, at most five minutes ahead. The newest deployment runs. Without a time, the report replaces what ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deployed_at: Option<String>,
+}
+
+/// The response to the report of a deployment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DeploymentReceipt {
+    /// The environment afterwards. If it stays deleted, this has the deployment that was reported.
+    #[serde(flatten)]
+    pub environment: Environment,
+    /// `false` if the report was late, and has only gone into the history.
+    #[serde(default = "current_at_older_nodes")]
+    pub current: bool,
+    /// Why the deployment cannot be linked to a followed repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
+const fn current_at_older_nodes() -> bool {
+    true
 }
 
 /// A place where software runs.
@@ -58,10 +103,20 @@ pub struct Deployment {
     /// Where people find the environment.
     #[schema(required = true)]
     pub url: Option<String>,
-    /// When it was reported.
+    /// When it was deployed, or else when it was reported.
     pub deployed_at: String,
-    /// The name of the API token that reported it.
+    /// The name of the API token that reported it, or of its source.
     pub deployed_by: String,
+    /// `job`, `url`, `github` or `gitlab`. Older nodes leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<DeploymentSource>)]
+    pub source: Option<String>,
+    /// The image that was reported, if it could not be linked to a commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Whether the report waits at this node for a quorum. Other nodes do not show it yet, and a new deployment has the version 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pending: bool,
 }
 
 /// A page of environments, by name.
@@ -82,4 +137,8 @@ pub struct DeploymentPage {
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
     pub next: Option<String>,
+}
+
+typed_fields! {
+    Deployment.source: Option<DeploymentSource>;
 }

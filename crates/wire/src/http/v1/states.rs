@@ -99,7 +99,17 @@ open_enums! {
     }
     /// What builds the commits of a queue.
     RunnerKind {
-        Worker = "worker", GithubActions = "github_actions", Fake = "fake",
+        Worker = "worker", GithubActions = "github_actions", Fake = "fake", External = "external",
+    }
+
+    /// Where the report of a deployment comes from.
+    DeploymentSource {
+        Job = "job", Url = "url", Github = "github", Gitlab = "gitlab",
+    }
+
+    /// A way in which facts reach a node from another system.
+    SourceKind {
+        Webhook = "webhook", Poll = "poll", VersionUrl = "version_url",
     }
     /// The state of a request for a validation. All but the first two are final.
     RequestState {
@@ -126,6 +136,7 @@ open_enums! {
         Green = "green", Failed = "failed", Building = "building", WaitingForRunner = "waiting_for_runner",
         WaitingForSlot = "waiting_for_slot", Paused = "paused", Superseded = "superseded", Cancelled = "cancelled",
         GivenUp = "given_up", NeverIngested = "never_ingested", NotOnBranch = "not_on_branch",
+        WaitingForReport = "waiting_for_report",
     }
     /// The state of a pull request.
     PullRequestState {

@@ -91,6 +91,9 @@ pub struct WhereStep {
     /// How many commits the environment is behind the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commits_behind: Option<u64>,
+    /// For an environment that is named after its repository, as those of forges are: `production` for `acme/web/production`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub short_name: Option<String>,
     /// The URL of the environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,

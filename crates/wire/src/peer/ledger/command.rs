@@ -10,7 +10,7 @@ use plimsoll_domain::ledger::directives::{
     self, BranchName, Content, DirectiveId, NotAState, Patch, PullRequestState, PullRequestUrl, Report, RepositoryId,
     Title,
 };
-use plimsoll_domain::ledger::environments::{self, Target};
+use plimsoll_domain::ledger::environments::{self, Target, Timing};
 use plimsoll_domain::ledger::validation::Command as QueueCommand;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Version};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use self::packages::PackagesV6;
 use self::validation::ActionV9;
 use crate::peer::FrameError;
-use crate::record::ledger::form::Recorded;
+use crate::record::ledger::form::{Form, Recorded};
 
 type TextV6<'a> = Cow<'a, str>;
 
@@ -47,8 +47,24 @@ enum BodyV6<'a> {
     RecordPullRequest(ReportV7<'a>),
     Validation(String, ActionV9),
     RecordMerge { url: String, commit: String },
-    Deploy { name: String, target: TargetV10, url: Option<String>, expected: ExpectedV6 },
-    DeleteEnvironment { name: String, expected: ExpectedV6 },
+    Deploy(DeployV10),
+    DeleteEnvironment(DeleteV10),
+    TimedDeploy(DeployV10, Form<Timing>),
+    TimedDeleteEnvironment(DeleteV10),
+}
+
+#[derive(Serialize, Deserialize)]
+struct DeployV10 {
+    name: String,
+    target: TargetV10,
+    url: Option<String>,
+    expected: ExpectedV6,
+}
+
+#[derive(Serialize, Deserialize)]
+struct DeleteV10 {
+    name: String,
+    expected: ExpectedV6,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -157,17 +173,33 @@ impl<'a> From<&'a directives::Command> for BodyV6<'a> {
 impl From<&environments::Command> for BodyV6<'_> {
     fn from(body: &environments::Command) -> Self {
         match body {
-            environments::Command::Deploy { name, target, url, expected } => {
+            environments::Command::Deploy { name, target, url, expected, timing } => {
                 let target = match target {
                     Target::Package(id) => TargetV10::Package(id.write()),
                     Target::Commit(commit) => TargetV10::Commit(commit.write()),
                 };
-                Self::Deploy { name: name.write(), target, url: url.write(), expected: expected.into() }
+                let deploy = DeployV10 { name: name.write(), target, url: url.write(), expected: expected.into() };
+                match timing {
+                    Some(timing) => Self::TimedDeploy(deploy, timing.write()),
+                    None => Self::Deploy(deploy),
+                }
             }
-            environments::Command::Delete { name, expected } => {
-                Self::DeleteEnvironment { name: name.write(), expected: expected.into() }
+            environments::Command::Delete { name, expected, keeps_time } => {
+                let delete = DeleteV10 { name: name.write(), expected: expected.into() };
+                if *keeps_time { Self::TimedDeleteEnvironment(delete) } else { Self::DeleteEnvironment(delete) }
             }
         }
+    }
+}
+
+impl DeployV10 {
+    fn read(self, timing: Option<Timing>) -> Result<CommandBody, FrameError> {
+        let target = match self.target {
+            TargetV10::Package(id) => Target::Package(field("package", id)?),
+            TargetV10::Commit(commit) => Target::Commit(field("commit", commit)?),
+        };
+        let (name, url) = (field("environment", self.name)?, field("url", self.url)?);
+        Ok(environments::Command::Deploy { name, target, url, expected: self.expected.into(), timing }.into())
     }
 }
 
@@ -245,22 +277,17 @@ impl TryFrom<BodyV6<'_>> for CommandBody {
     type Error = FrameError;
 
     fn try_from(body: BodyV6<'_>) -> Result<Self, FrameError> {
+        let keeps_time = matches!(body, BodyV6::TimedDeleteEnvironment(_));
         Ok(Self::Directives(match body {
             BodyV6::Packages(body) => return Ok(Self::Packages(body.try_into()?)),
             BodyV6::Validation(queue, action) => {
                 return Ok(QueueCommand { queue: field("queue", queue)?, action: field("action", action)? }.into());
             }
-            BodyV6::Deploy { name, target, url, expected } => {
-                let target = match target {
-                    TargetV10::Package(id) => Target::Package(field("package", id)?),
-                    TargetV10::Commit(commit) => Target::Commit(field("commit", commit)?),
-                };
-                let (name, url) = (field("environment", name)?, field("url", url)?);
-                return Ok(environments::Command::Deploy { name, target, url, expected: expected.into() }.into());
-            }
-            BodyV6::DeleteEnvironment { name, expected } => {
-                let name = field("environment", name)?;
-                return Ok(environments::Command::Delete { name, expected: expected.into() }.into());
+            BodyV6::Deploy(deploy) => return deploy.read(None),
+            BodyV6::TimedDeploy(deploy, timing) => return deploy.read(Some(field("timing", timing)?)),
+            BodyV6::DeleteEnvironment(delete) | BodyV6::TimedDeleteEnvironment(delete) => {
+                let name = field("environment", delete.name)?;
+                return Ok(environments::Command::Delete { name, expected: delete.expected.into(), keeps_time }.into());
             }
             BodyV6::RecordMerge { url, commit } => {
                 directives::Command::RecordMerge { url: address(&url)?, commit: field("commit", commit)? }

@@ -2,11 +2,11 @@
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::packages::{self, NewFile, Retention};
-use plimsoll_domain::ledger::validation::Mark;
-use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives};
+use plimsoll_domain::ledger::validation::{self, Action, Mark};
+use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives, environments};
 
 use super::decided::Decided;
-use crate::peer::{EXTENDS_LEDGER, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_VALIDATION};
+use crate::peer::{EXTENDS_LEDGER, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_REPORTS, HAS_VALIDATION};
 use crate::record::ledger::{Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart};
 
 /// A question of one node to another.
@@ -165,6 +165,13 @@ pub enum Answer {
 /// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
 pub const fn known_since(command: &CommandBody) -> u16 {
     match command {
+        CommandBody::Environments(
+            environments::Command::Deploy { timing: Some(_), .. }
+            | environments::Command::Delete { keeps_time: true, .. },
+        )
+        | CommandBody::Validation(validation::Command {
+            action: Action::Report { .. } | Action::CancelBuilds, ..
+        }) => HAS_REPORTS,
         CommandBody::Directives(directives::Command::RecordPullRequest(_))
         | CommandBody::Packages(
             packages::Command::AddFile { file: NewFile { is_executable: true, .. }, .. }

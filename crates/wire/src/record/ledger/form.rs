@@ -1,7 +1,7 @@
 //! Converts values of `domain` to plain texts, numbers and structs that serde can write, and validates them on the way back.
 
 use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl};
+use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
 use plimsoll_domain::ledger::validation::{
     AttemptOutcome, Colour, CommitId, Label, LinePosition, Mark, QueueName, RequestNumber, RequestState,
@@ -78,7 +78,8 @@ scalars! {
     Sequence as u64: |event| event.number(), |number| count(number).map(Sequence::new);
     RequestNumber as u64: |request| request.number(), |number| count(number).map(RequestNumber::new);
     LinePosition as u64: |position| position.number(), |number| count(number).map(LinePosition::new);
-    // Nanoseconds are too large for an integer of JSON.
+    // Nanoseconds and foreign ids are too large for an integer of JSON.
+    u64 as String: ToString::to_string, |text| text.parse().ok();
     UnixNanos as String: |time| time.to_text(), |text| UnixNanos::parse(&text);
     QueueName as String: ToString::to_string, |text| QueueName::parse(text).ok();
     CommitId as String: ToString::to_string, |text| CommitId::parse(&text).ok();
@@ -92,6 +93,7 @@ scalars! {
     PullRequestUrl as String: ToString::to_string, |text| PullRequestUrl::parse(&text).ok();
     EnvironmentName as String: ToString::to_string, |text| EnvironmentName::parse(text).ok();
     EnvironmentUrl as String: ToString::to_string, |text| EnvironmentUrl::parse(text).ok();
+    Source as String: |source| source.name().into(), |text| Source::parse(&text);
     AttemptOutcome as String: |outcome| outcome.name().into(), |text| AttemptOutcome::parse(&text);
     Colour as String: |colour| colour.name().into(), |text| [Colour::Green, Colour::Red].into_iter().find(|colour| colour.name() == text);
     RequestState as String: |state| state.name().into(), |text| RequestState::ALL.into_iter().find(|state| state.name() == text);

@@ -1,6 +1,7 @@
 //! The payloads of events, as canonical values. Clients read them: a field keeps its name and its meaning, and a changed event has a
 //! new type.
 
+mod environments;
 mod packages;
 mod structs;
 mod validation;
@@ -11,14 +12,12 @@ use plimsoll_domain::ledger::directives::{
     self, BranchName, Directive, DirectiveId, PullRequestState, PullRequestUrl, Report, RepositoryId, Title,
 };
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version, environments};
+use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use thiserror::Error;
 
-use self::structs::{from_payload, to_payload};
 pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
-use super::form::Recorded;
 use crate::canonical::{NotCanonical, Value};
 
 const FOUND_DONE: &str = "v1.command.found_done";
@@ -29,22 +28,9 @@ const REPORTED: &str = "v1.pull_request.reported";
 const REPORTED_WITH_TIME: &str = "v2.pull_request.reported";
 const SEEN: &str = "v1.pull_request.seen";
 const MERGE_REPORTED: &str = "v1.pull_request.merge_reported";
-const DEPLOYED: &str = "v1.environment.deployed";
-const ENVIRONMENT_DELETED: &str = "v1.environment.deleted";
 
-/// The types of all events but those of packages and queues.
-const ALL: [&str; 10] = [
-    FOUND_DONE,
-    EPOCH_BEGUN,
-    WRITTEN,
-    RETIRED,
-    REPORTED,
-    REPORTED_WITH_TIME,
-    SEEN,
-    MERGE_REPORTED,
-    DEPLOYED,
-    ENVIRONMENT_DELETED,
-];
+/// The types of all events but those of packages, queues and environments.
+const ALL: [&str; 8] = [FOUND_DONE, EPOCH_BEGUN, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED];
 
 pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
 
@@ -108,11 +94,9 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
                 (kind(MERGE_REPORTED, "pull_request", url.to_string()), payload)
             }
         },
-        EventBody::Environments(environments::Event::Deployed(environment)) => {
-            (kind(DEPLOYED, "environment", environment.name.to_string()), to_payload(environment.write()))
-        }
-        EventBody::Environments(environments::Event::Deleted(name)) => {
-            (kind(ENVIRONMENT_DELETED, "environment", name.to_string()), Value::map([]))
+        EventBody::Environments(event) => {
+            let (event_type, name, payload) = environments::write(event);
+            (kind(event_type, "environment", name.to_string()), payload)
         }
         EventBody::Packages(event) => packages::write(event),
         EventBody::Validation(event) => {
@@ -160,7 +144,8 @@ fn written(directive: &Directive, frozen: Option<RevisionNumber>) -> Value {
 pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
     let is_of_packages = packages::is_known(&event.kind.event_type);
     let is_of_validation = validation::ALL.contains(&&*event.kind.event_type);
-    if !is_of_packages && !is_of_validation && !ALL.contains(&&*event.kind.event_type) {
+    let is_of_environments = environments::ALL.contains(&&*event.kind.event_type);
+    if !is_of_packages && !is_of_validation && !is_of_environments && !ALL.contains(&&*event.kind.event_type) {
         return Err(EventError::UnknownType(event.kind.event_type.clone()));
     }
     // Kept free for an event whose payload was erased, which a later version may do.
@@ -199,14 +184,9 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             url: PullRequestUrl::parse(subject).map_err(|_| EventError::Field("subject_id"))?,
             commit: fields.parsed("merge_commit", CommitId::parse)?.ok_or(EventError::Field("merge_commit"))?,
         }),
-        DEPLOYED => {
-            let environment = from_payload(&Value::Map(fields.0)).and_then(|form| Recorded::read(form).ok());
-            let environment = environment.ok_or(EventError::Damaged(event.sequence))?;
-            EventBody::Environments(environments::Event::Deployed(Box::new(environment)))
-        }
-        ENVIRONMENT_DELETED => {
-            let name = Recorded::read(subject.clone()).map_err(|_| EventError::Field("subject_id"))?;
-            EventBody::Environments(environments::Event::Deleted(name))
+        event_type if is_of_environments => {
+            let parsed = environments::parse(event_type, subject, &Value::Map(fields.0));
+            EventBody::Environments(parsed.ok_or(EventError::Damaged(event.sequence))?)
         }
         event_type if is_of_validation => {
             let parsed = validation::parse(event_type, subject, &Value::Map(fields.0));

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
 use self::pull_requests::{MergeCommitV1, RepositoryV1, SeenPullRequestV1};
-use super::environments::{DeploymentV1, EnvironmentV1};
+use super::environments::{DeploymentV1, DeploymentV2, EnvironmentV1, EnvironmentV2, ReportIdV1, TimelineV1};
 use super::form::{Recorded as _, read};
 use super::validation::QueueRowV1;
 use super::{CommandIdV1, DigestV1, SCHEMA, TextV1};
@@ -57,6 +57,10 @@ enum RowV1<'a> {
     Deployment(String, DeploymentV1),
     RetainedPackage { package: PackageV1<'a>, environments: u64 },
     Epochs(Vec<EpochV1>),
+    TimedEnvironment(EnvironmentV2),
+    TimedDeployment(String, DeploymentV2),
+    DeploymentReport(String, ReportIdV1, u64),
+    Timeline(TimelineV1),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -256,8 +260,12 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Validation(queue, row) => RowV1::Validation(queue.write(), row.write()),
         Row::Merge(merge) => RowV1::Merge(merge.write()),
         Row::MergedBy(commit, url) => RowV1::MergedBy { commit: commit.write(), url: url.write() },
-        Row::Environment(environment) => RowV1::Environment(environment.write()),
-        Row::Deployment(name, deployment) => RowV1::Deployment(name.write(), deployment.write()),
+        Row::Environment(timed) if timed.current.report.is_some() => RowV1::TimedEnvironment(timed.write()),
+        Row::Environment(environment) => RowV1::Environment(environment.write().into()),
+        Row::Deployment(name, timed) if timed.report.is_some() => RowV1::TimedDeployment(name.write(), timed.write()),
+        Row::Deployment(name, deployment) => RowV1::Deployment(name.write(), deployment.write().into()),
+        Row::DeploymentReport(name, report, by) => RowV1::DeploymentReport(name.write(), report.write(), by.write()),
+        Row::Timeline(timeline) => RowV1::Timeline(timeline.write()),
         Row::Epochs(epochs) => RowV1::Epochs(epochs.0.iter().map(Into::into).collect()),
     };
     encode(SCHEMA, &row)
@@ -316,8 +324,12 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::Validation(queue, row) => Row::Validation(read(queue)?, read(row)?),
         RowV1::Merge(merge) => Row::Merge(read(merge)?),
         RowV1::MergedBy { commit, url } => Row::MergedBy(read(commit)?, read(url)?),
-        RowV1::Environment(environment) => Row::Environment(read(environment)?),
-        RowV1::Deployment(name, deployment) => Row::Deployment(read(name)?, read(deployment)?),
+        RowV1::Environment(environment) => Row::Environment(read(EnvironmentV2::from(environment))?),
+        RowV1::TimedEnvironment(environment) => Row::Environment(read(environment)?),
+        RowV1::Deployment(name, deployment) => Row::Deployment(read(name)?, read(DeploymentV2::from(deployment))?),
+        RowV1::TimedDeployment(name, deployment) => Row::Deployment(read(name)?, read(deployment)?),
+        RowV1::DeploymentReport(name, report, by) => Row::DeploymentReport(read(name)?, read(report)?, read(by)?),
+        RowV1::Timeline(timeline) => Row::Timeline(read(timeline)?),
         RowV1::Epochs(epochs) => Row::Epochs(Epochs(epochs.into_iter().map(Into::into).collect())),
         RowV1::RetainedPackage { package, environments } => {
             Row::Package(Package { environments, ..package.try_into()? })

@@ -5,9 +5,9 @@
 
 use plimsoll_domain::ledger::packages::PackageId;
 use plimsoll_domain::ledger::validation::{
-    Attempt, AttemptEnd, AttemptId, AttemptOutcome, Colour, Commit, CommitId, CommitRequests, Label, Line,
-    LinePosition, LineUpdate, LineVerdict, Location, Mark, Promotion, Queue, QueueRow, Request, RequestNumber,
-    RequestState, Run, Verdict,
+    Attempt, AttemptEnd, AttemptId, AttemptOutcome, CheckResult, Checks, Colour, Commit, CommitId, CommitRequests,
+    Label, Line, LinePosition, LineUpdate, LineVerdict, Location, Mark, Promotion, Queue, QueueRow, Request,
+    RequestNumber, RequestState, Run, Verdict,
 };
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -69,6 +69,8 @@ structs! {
     AttemptId as AttemptIdV1 { request: RequestNumber, mark: Mark }
     AttemptEnd as AttemptEndV1 { outcome: AttemptOutcome, detail: Label, log: Option<PackageId> }
     Run as RunV1 { id: Label, url: Option<Label> }
+    Checks as ChecksV1 { required: Vec<Label>, results: Vec<CheckResult> }
+    CheckResult as CheckResultV1 { check: Label, colour: Colour, at: UnixNanos, id: u64, link: Option<Label> }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -80,6 +82,7 @@ pub(crate) enum QueueRowV1 {
     CommitRequests(String, CommitRequestsV1),
     Verdict(LineVerdictV1),
     Webhook(String, u64),
+    Checks(String, ChecksV1),
 }
 
 impl Recorded for QueueRow {
@@ -94,6 +97,7 @@ impl Recorded for QueueRow {
             Self::CommitRequests(commit, requests) => QueueRowV1::CommitRequests(commit.write(), requests.write()),
             Self::Verdict(verdict) => QueueRowV1::Verdict(verdict.write()),
             Self::Webhook(name, up_to) => QueueRowV1::Webhook(name.write(), up_to.write()),
+            Self::Checks(commit, checks) => QueueRowV1::Checks(commit.write(), checks.write()),
         }
     }
 
@@ -106,6 +110,7 @@ impl Recorded for QueueRow {
             QueueRowV1::CommitRequests(commit, requests) => Self::CommitRequests(read(commit)?, read(requests)?),
             QueueRowV1::Verdict(verdict) => Self::Verdict(read(verdict)?),
             QueueRowV1::Webhook(name, up_to) => Self::Webhook(read(name)?, read(up_to)?),
+            QueueRowV1::Checks(commit, checks) => Self::Checks(read(commit)?, read(checks)?),
         })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{Cause, Notice};
-use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, environments, packages, validation};
+use plimsoll_domain::ledger::{EventBody, RevisionNumber, directives, packages, validation};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
@@ -71,15 +71,12 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
                 ..new(ActivityKind::Package, package.name.as_str(), ActivityState::Finalized)
             })
         }
-        EventBody::Environments(environments::Event::Deployed(environment)) => Some(Activity {
+        EventBody::Environments(event) => event.deployed().map(|environment| Activity {
             title: Some(environment.current.subject.to_string()),
             package_id: environment.current.package.as_ref().map(|package| package.id.to_string()),
             ..new(ActivityKind::Environment, environment.name.as_str(), ActivityState::Deployed)
         }),
-        EventBody::Packages(_)
-        | EventBody::Environments(_)
-        | EventBody::EpochBegun { .. }
-        | EventBody::FoundDone { .. } => None,
+        EventBody::Packages(_) | EventBody::EpochBegun { .. } | EventBody::FoundDone { .. } => None,
     };
     Ok(item.map(|item| Activity { at: event.origin.created_at.to_text(), region: region.map(String::from), ..item }))
 }

@@ -63,7 +63,7 @@ impl Node {
     /// Commits to the branch, and ingests it.
     pub(super) async fn push(&self, title: &str) -> Request {
         self.repository.commit(BRANCH, title);
-        Box::pin(ingest_without_timeout(&self.queue)).await.unwrap()
+        Box::pin(ingest_without_timeout(&self.queue)).await.unwrap().unwrap()
     }
 
     /// Waits until a request has ended.

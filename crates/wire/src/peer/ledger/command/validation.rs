@@ -1,6 +1,6 @@
 //! The commands of validation queues.
 
-use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, LineUpdate, Promotion, Run};
+use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, CheckResult, LineUpdate, Promotion, Run};
 use serde::{Deserialize, Serialize};
 
 use crate::record::RecordError;
@@ -18,6 +18,9 @@ pub(crate) enum ActionV9 {
     ReportSource(Option<String>),
     ReportPromotion(Form<Promotion>),
     AdvanceWebhook(String, u64),
+    // Since version 12.
+    Report(String, Form<CheckResult>, Vec<String>),
+    CancelBuilds,
 }
 
 impl Recorded for Action {
@@ -34,6 +37,10 @@ impl Recorded for Action {
                 ActionV9::Progress(attempt.write(), run.write(), *has_started)
             }
             Self::Finish { attempt, end } => ActionV9::Finish(attempt.write(), end.write()),
+            Self::Report { commit, result, required } => {
+                ActionV9::Report(commit.write(), result.write(), required.write())
+            }
+            Self::CancelBuilds => ActionV9::CancelBuilds,
             Self::ReportSource(error) => ActionV9::ReportSource(error.write()),
             Self::ReportPromotion(promotion) => ActionV9::ReportPromotion(promotion.write()),
             Self::AdvanceWebhook { webhook, up_to } => ActionV9::AdvanceWebhook(webhook.write(), up_to.write()),
@@ -55,6 +62,10 @@ impl Recorded for Action {
                 Self::Progress { attempt: read(attempt)?, run: read(run)?, has_started }
             }
             ActionV9::Finish(attempt, end) => Self::Finish { attempt: read(attempt)?, end: read(end)? },
+            ActionV9::Report(commit, result, required) => {
+                Self::Report { commit: read(commit)?, result: read(result)?, required: read(required)? }
+            }
+            ActionV9::CancelBuilds => Self::CancelBuilds,
             ActionV9::ReportSource(error) => Self::ReportSource(read(error)?),
             ActionV9::ReportPromotion(promotion) => Self::ReportPromotion(read(promotion)?),
             ActionV9::AdvanceWebhook(webhook, up_to) => {

@@ -1,6 +1,6 @@
 //! The payloads of the events of validation queues.
 
-use plimsoll_domain::ledger::validation::{Cause, Event, LineUpdate, Notice, Queue, Request};
+use plimsoll_domain::ledger::validation::{Cause, Checks, Event, LineUpdate, Notice, Queue, Request};
 use serde::{Deserialize, Serialize};
 
 use super::structs::{from_payload, to_payload};
@@ -17,12 +17,13 @@ const INGESTED: &str = "v1.queue.ingested";
 const TAKEN: &str = "v1.queue.attempt_taken";
 const PROGRESSED: &str = "v1.queue.attempt_progressed";
 const FINISHED: &str = "v1.queue.attempt_finished";
+const CHECK: &str = "v1.queue.check_reported";
 const SOURCE: &str = "v1.queue.source_reported";
 const PROMOTION: &str = "v1.queue.promotion_reported";
 const WEBHOOK: &str = "v1.queue.webhook_advanced";
 
-pub(super) const ALL: [&str; 9] =
-    [CONFIGURED, LINE_UPDATED, INGESTED, TAKEN, PROGRESSED, FINISHED, SOURCE, PROMOTION, WEBHOOK];
+pub(super) const ALL: [&str; 10] =
+    [CONFIGURED, LINE_UPDATED, INGESTED, TAKEN, PROGRESSED, FINISHED, CHECK, SOURCE, PROMOTION, WEBHOOK];
 
 /// The optional fields belong to one type of event each.
 #[derive(Serialize, Deserialize)]
@@ -34,6 +35,8 @@ struct PayloadV1 {
     update: Option<Form<LineUpdate>>,
     request: Option<u64>,
     webhook: Option<WebhookV1>,
+    commit: Option<String>,
+    checks: Option<Form<Checks>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -86,6 +89,8 @@ pub(super) fn write(event: &Event) -> (&'static str, Value) {
         update: None,
         request: None,
         webhook: None,
+        commit: None,
+        checks: None,
     };
     let (event_type, payload) = match &event.cause {
         Cause::Configured => (CONFIGURED, common),
@@ -94,6 +99,9 @@ pub(super) fn write(event: &Event) -> (&'static str, Value) {
         Cause::AttemptTaken => (TAKEN, common),
         Cause::AttemptProgressed => (PROGRESSED, common),
         Cause::AttemptFinished => (FINISHED, common),
+        Cause::CheckReported(commit, checks) => {
+            (CHECK, PayloadV1 { commit: Some(commit.write()), checks: Some(checks.write()), ..common })
+        }
         Cause::SourceReported => (SOURCE, common),
         Cause::PromotionReported => (PROMOTION, common),
         Cause::WebhookAdvanced(name, up_to) => {
@@ -113,6 +121,7 @@ pub(super) fn parse(event_type: &str, queue: &str, payload: &Value) -> Option<Ev
         TAKEN => Cause::AttemptTaken,
         PROGRESSED => Cause::AttemptProgressed,
         FINISHED => Cause::AttemptFinished,
+        CHECK => Cause::CheckReported(read(payload.commit?).ok()?, read(payload.checks?).ok()?),
         SOURCE => Cause::SourceReported,
         PROMOTION => Cause::PromotionReported,
         WEBHOOK => {

@@ -1,0 +1,77 @@
+//! The results that a team's own CI has reported for a commit, and the verdict that they add up to.
+
+use super::commit::Colour;
+use super::names::Label;
+use crate::timestamp::UnixNanos;
+
+/// The most checks that a queue requires. Each event of a report has the results of all.
+pub const CHECKS_MAX: usize = 64;
+
+/// The result of a finished run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CheckResult {
+    /// The workflow, status or pipeline. Empty if a job reports the whole verdict.
+    pub check: Label,
+    pub colour: Colour,
+    /// When the run has ended, by the sender's clock.
+    pub at: UnixNanos,
+    /// The sender's number of the run, which breaks ties.
+    pub id: u64,
+    /// The page of the run.
+    pub link: Option<Label>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Checks {
+    /// The checks that must all pass.
+    pub required: Vec<Label>,
+    /// The newest result of each, by name.
+    pub results: Vec<CheckResult>,
+}
+
+impl CheckResult {
+    pub fn is_whole_verdict(&self) -> bool {
+        self.check.as_str().is_empty()
+    }
+
+    /// If nothing else tells which of two results is newer, red counts.
+    fn order(&self) -> (UnixNanos, u64, bool) {
+        (self.at, self.id, self.colour == Colour::Red)
+    }
+}
+
+impl Checks {
+    /// Adds a result, unless its check has a newer one or is not required.
+    #[must_use]
+    pub(super) fn with(mut self, result: CheckResult, required: Vec<Label>) -> Self {
+        // A check that is added to the configuration never runs for the commits that are green already.
+        if self.decisive().is_none_or(|decisive| decisive.colour != Colour::Green) {
+            self.required = required;
+        }
+        match self.results.binary_search_by(|known| known.check.cmp(&result.check)) {
+            Ok(index) if self.results[index].order() < result.order() => self.results[index] = result,
+            Ok(_) => {}
+            Err(index) => self.results.insert(index, result),
+        }
+        self.results.retain(|result| result.is_whole_verdict() || self.required.contains(&result.check));
+        self
+    }
+
+    /// The result whose colour is the verdict: a red check, or the last one once all are green. A job's verdict counts if it is newer.
+    pub fn decisive(&self) -> Option<&CheckResult> {
+        let (whole, checks): (Vec<_>, Vec<_>) = self.results.iter().partition(|result| result.is_whole_verdict());
+        let of_checks = checks.into_iter().max_by_key(|result| (result.colour == Colour::Red, result.order()));
+        let of_checks = of_checks.filter(|result| result.colour == Colour::Red || self.missing().next().is_none());
+        of_checks.into_iter().chain(whole).max_by_key(|result| result.order())
+    }
+
+    /// The required checks that have no result.
+    pub fn missing(&self) -> impl Iterator<Item = &Label> {
+        self.required.iter().filter(|check| self.results.iter().all(|result| result.check != **check))
+    }
+
+    /// Whether a commit has lost its verdict: its red check has passed after all, and another one has not finished.
+    pub(super) fn withdraw_verdict_of(&self, before: &Self) -> bool {
+        before.decisive().is_some() && self.decisive().is_none()
+    }
+}

@@ -1,0 +1,125 @@
+//! The tables `[[environments]]` of the configuration file. An environment needs none.
+
+use std::collections::BTreeMap;
+use std::iter;
+use std::time::Duration;
+
+use plimsoll_domain::id::{TenantId, TextRule};
+use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::whereabouts::RepositoryName;
+use toml::Value;
+
+use crate::config::fields::{Fields, each, tables};
+use crate::http::remote_server::Url;
+
+/// The key of the tables.
+pub(crate) const KEY: &str = "environments";
+
+const KEYS: &[&str] = &["name", "tenant", "after", "repository", "version_url", "version_field", "poll_s"];
+
+/// Each may have a task at the leader.
+const ENVIRONMENTS_MAX: usize = 1_000;
+
+/// The configured environments of all tenants.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ConfiguredEnvironments(BTreeMap<(TenantId, EnvironmentName), EnvironmentSettings>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct EnvironmentSettings {
+    pub(crate) tenant: TenantId,
+    pub(crate) name: EnvironmentName,
+    /// The environment that gets a change before this one.
+    pub(crate) after: Option<EnvironmentName>,
+    /// The repository of the tags and images that are reported without one.
+    pub(crate) repository: Option<RepositoryName>,
+    pub(crate) version_url: Option<Url>,
+    /// The path of a field in the JSON at that URL, with dots.
+    pub(crate) version_field: Option<String>,
+    pub(crate) poll: Duration,
+}
+
+impl ConfiguredEnvironments {
+    /// Reads the tables. `tenant` is the default tenant, if there is one.
+    pub(crate) fn parse(list: &Value, tenant: Option<&TenantId>) -> Result<Self, String> {
+        let mut all = Self::default();
+        for one in each("environment", tables(list, ENVIRONMENTS_MAX)?, |table| entry(table, tenant))? {
+            if let Some(twin) = all.0.insert((one.tenant.clone(), one.name.clone()), one) {
+                return Err(format!("environment {:?}: name: is used twice in its tenant", twin.name));
+            }
+        }
+        for EnvironmentSettings { tenant, name, .. } in all.iter() {
+            if all.predecessors(tenant, name).take(all.0.len()).any(|earlier| earlier == name) {
+                return Err(format!("environment {name:?}: after: must not lead back to this environment"));
+            }
+        }
+        Ok(all)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &EnvironmentSettings> {
+        self.0.values()
+    }
+
+    pub(crate) fn get(&self, tenant: &TenantId, name: &EnvironmentName) -> Option<&EnvironmentSettings> {
+        self.0.get(&(tenant.clone(), name.clone()))
+    }
+
+    /// The environments that `after` leads to, nearest first.
+    pub(crate) fn predecessors<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        name: &EnvironmentName,
+    ) -> impl Iterator<Item = &'a EnvironmentName> + use<'a> {
+        let before = |name: &EnvironmentName| self.get(tenant, name)?.after.as_ref();
+        iter::successors(before(name), move |name| before(name))
+    }
+}
+
+fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<EnvironmentSettings, String> {
+    let fields = Fields::new(table, KEYS)?;
+    let tenant = fields.text("tenant", TenantId::parse)?.or_else(|| default_tenant.cloned());
+    let settings = EnvironmentSettings {
+        tenant: tenant.ok_or("tenant: must be set, unless all API tokens belong to one tenant")?,
+        name: fields.required_text("name", name)?,
+        after: fields.text("after", name)?,
+        repository: fields.text("repository", not_empty)?.map(RepositoryName::new),
+        version_url: fields.text("version_url", |text| Url::parse(text.trim()))?,
+        version_field: fields.text("version_field", not_empty)?.map(str::to_owned),
+        poll: fields.seconds("poll_s", 1..=3_600)?.unwrap_or(Duration::from_secs(10)),
+    };
+    if settings.version_field.is_some() && settings.version_url.is_none() {
+        return Err("version_field: needs a version_url".to_owned());
+    }
+    Ok(settings)
+}
+
+fn name(text: &str) -> Result<EnvironmentName, TextRule> {
+    EnvironmentName::parse(text.trim())
+}
+
+fn not_empty(text: &str) -> Result<&str, &'static str> {
+    Some(text.trim()).filter(|text| !text.is_empty()).ok_or("must not be empty")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{Config, Sources};
+
+    #[test]
+    fn an_error_names_the_environment_the_key_and_the_rule() {
+        for (entries, expected) in [
+            ("{ after = 'a' }", "environment 1: name: must be set"),
+            ("{ name = 'a' }, { name = 'a' }", "environment \"a\": name: is used twice"),
+            (
+                "{ name = 'a', after = 'b' }, { name = 'b', after = 'b' }",
+                "environment \"b\": after: must not lead back",
+            ),
+            ("{ name = 'a', version_url = 'file:///version' }", "environment \"a\": version_url: must be an http"),
+            ("{ name = 'a', version_field = 'sha' }", "environment \"a\": version_field: needs a version_url"),
+            ("{ name = 'a', poll_s = 0 }", "environment \"a\": poll_s: must be a whole number from 1 to 3600"),
+        ] {
+            let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\nenvironments = [{entries}]")));
+            let error = Config::load(&Sources { file, ..Sources::default() }).unwrap_err().to_string();
+            assert!(error.starts_with(&format!("plimsoll.toml: environments: {expected}")), "{error}");
+        }
+    }
+}

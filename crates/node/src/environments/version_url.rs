@@ -1,0 +1,212 @@
+//! Asks a running service for its version, while this node leads the ledger. The answer is neither stored nor logged.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{Method, StatusCode, header};
+use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::history::has_version;
+use plimsoll_domain::ledger::environments::{Command, Source, Target, Timeline};
+use plimsoll_domain::ledger::packages::Subject;
+use plimsoll_domain::ledger::{self, Actor, Expected};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::whereabouts::{CommitRef, TagRef, commit_digits_in, tags_for};
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::peer::HAS_REPORTS;
+use serde_json::Value;
+use thiserror::Error;
+use tokio::time::sleep;
+
+use super::reported_commit::{candidates, in_repository};
+use super::settings::EnvironmentSettings;
+use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
+use crate::reports::sources::SourceHealth;
+use crate::repositories::all::Repositories;
+use crate::repositories::followed::Followed;
+
+/// A rollout serves two versions in turn, so a version counts only after this many equal answers in a row.
+const EQUAL_ANSWERS: usize = 3;
+
+/// Enough for a home page that has the commit in a comment.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+pub(crate) struct VersionPoller {
+    pub(crate) settings: EnvironmentSettings,
+    pub(crate) url: Url,
+    pub(crate) dialer: Dialer,
+    pub(crate) ledger: Consensus,
+    pub(crate) repositories: Repositories,
+    pub(crate) health: Arc<SourceHealth>,
+}
+
+/// A poll has recorded nothing. The next one may.
+#[derive(Debug, Error)]
+enum PollError {
+    #[error(transparent)]
+    Unanswered(#[from] Unanswered),
+    #[error("the URL answers {0}, and must answer 200 without a redirect")]
+    Status(StatusCode),
+    #[error("the answer is no JSON with a text in the field {0}")]
+    NoField(String),
+    #[error("its repository is not followed: add it to [[repositories]]")]
+    NotFollowed,
+    #[error("the answer names no commit or tag that this node knows")]
+    NoVersion,
+    #[error("the answer names several commits or tags: choose one with version_field, or set repository")]
+    SeveralVersions,
+    #[error(transparent)]
+    Submit(#[from] SubmitError),
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+}
+
+/// The latest answers, if they are equal, each with the time at which it was asked for.
+#[derive(Default)]
+struct Streak(VecDeque<(Subject, UnixNanos)>);
+
+impl Streak {
+    /// Returns the time of the first of the answers, if there are enough.
+    fn add(&mut self, version: &Subject, at: UnixNanos) -> Option<UnixNanos> {
+        self.0.retain(|(earlier, _)| earlier == version);
+        self.0.push_back((version.clone(), at));
+        if self.0.len() == EQUAL_ANSWERS { self.0.pop_front().map(|(_, since)| since) } else { None }
+    }
+}
+
+impl VersionPoller {
+    pub(crate) async fn run(self) {
+        let mut streak = Streak::default();
+        loop {
+            if !self.ledger.leads() {
+                streak = Streak::default();
+            } else if let Err(error) = self.poll(&mut streak).await {
+                streak = Streak::default();
+                self.health.failed(error);
+            } else {
+                self.health.delivered(self.ledger.now());
+            }
+            sleep(self.settings.poll).await;
+        }
+    }
+
+    async fn poll(&self, streak: &mut Streak) -> Result<(), PollError> {
+        if !self.ledger.members_speak(HAS_REPORTS) {
+            return Err(SubmitError::UpgradeNeeded.into());
+        }
+        let asked_at = self.ledger.now();
+        let candidates = candidates(&self.repositories, &self.settings.tenant, self.settings.repository.as_ref());
+        let version = version_in(&self.ask().await?, candidates)?;
+        match streak.add(&version, asked_at) {
+            Some(since) => self.record(version, since).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The body, or its configured field.
+    async fn ask(&self) -> Result<String, PollError> {
+        let request = self.url.request(Method::GET).header(header::CACHE_CONTROL, "no-cache").body(Bytes::new());
+        let request = request.map_err(Unanswered::from)?;
+        let answer = self.dialer.open(&self.url).await?.send(request, Keep::UpTo(BODY_BYTES_MAX)).await?;
+        if answer.status != StatusCode::OK {
+            return Err(PollError::Status(answer.status));
+        }
+        let body = String::from_utf8_lossy(&answer.body);
+        match &self.settings.version_field {
+            Some(path) => field_of(&body, path).ok_or_else(|| PollError::NoField(path.clone())),
+            None => Ok(body.into_owned()),
+        }
+    }
+
+    /// Records only a change. After another report, the service has to show its version anew.
+    async fn record(&self, version: Subject, since: UnixNanos) -> Result<(), PollError> {
+        let EnvironmentSettings { tenant, name, .. } = &self.settings;
+        let newest = Timeline::of(&self.ledger.ledger().tenant(tenant), name)?.reports.pop();
+        if let Some(newest) = newest.as_ref().filter(|newest| !newest.source().is_forge())
+            && (newest.deployed_at >= since || self.is_same_commit(&newest.subject, &version))
+        {
+            return Ok(());
+        }
+        let url = newest.and_then(|newest| newest.url);
+        let deploy = Command::Deploy {
+            name: name.clone(),
+            target: Target::Commit(version),
+            url,
+            expected: Expected::Unsaid,
+            timing: None,
+        };
+        let command = ledger::Command {
+            tenant: tenant.clone(),
+            actor: Actor::parse("version_url").expect("it has no control characters"),
+            id: self.ledger.draw_command_id(),
+            body: deploy.timed(Source::Url, since, None).into(),
+        };
+        self.ledger.submit(command).await?;
+        Ok(())
+    }
+
+    /// The subject of a package may name a tag.
+    fn is_same_commit(&self, reported: &Subject, shown: &Subject) -> bool {
+        let tagged = || {
+            let TagRef { repository, tag } = TagRef::parse(reported.as_str())?;
+            Some(CommitRef::new(
+                None,
+                &self.repositories.named(&self.settings.tenant, &repository)?.history().tagged(&tag)?,
+            ))
+        };
+        let reported = CommitRef::at_end_of(reported.as_str()).or_else(tagged);
+        reported.zip(CommitRef::at_end_of(shown.as_str())).is_some_and(|(reported, shown)| reported.is_same(&shown))
+    }
+}
+
+/// `git.commit.id` is a path, or one key with dots.
+fn field_of(body: &str, path: &str) -> Option<String> {
+    let json: Value = serde_json::from_str(body.trim_start_matches('\u{feff}')).ok()?;
+    let value = json.get(path).or_else(|| json.pointer(&format!("/{}", path.replace('.', "/"))))?;
+    value.as_str().map(str::to_owned)
+}
+
+/// The one commit that the words of a text name. Among other words, only a tag with a version counts: any page may say `latest`.
+fn version_in(text: &str, candidates: &[Arc<Followed>]) -> Result<Subject, PollError> {
+    let words = text.split(|letter: char| !letter.is_alphanumeric() && !"._-+/@".contains(letter));
+    let words = words.map(|word| word.trim_end_matches('.')).filter(|word| has_version(word) || *word == text.trim());
+    let tags: BTreeSet<String> = words.flat_map(tags_for).collect();
+    let mut named = BTreeSet::new();
+    for followed in candidates {
+        let history = followed.history();
+        let commits = commit_digits_in(text).filter_map(|digits| Some(history.id(history.find(&digits)?)));
+        let tagged = tags.iter().filter_map(|tag| history.tagged(tag));
+        named.extend(commits.chain(tagged).map(|commit| in_repository(followed, commit)));
+    }
+    match named.pop_first() {
+        Some(only) if named.is_empty() => Subject::parse(only).map_err(|_| PollError::NoVersion),
+        Some(_) => Err(PollError::SeveralVersions),
+        None if candidates.is_empty() => Err(PollError::NotFollowed),
+        None => {
+            candidates.iter().for_each(|followed| followed.fetch_soon());
+            Err(PollError::NoVersion)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_counts_from_the_first_of_three_equal_answers_in_a_row() {
+        let mut streak = Streak::default();
+        let mut add =
+            |(at, version): (u64, char)| streak.add(&Subject::parse(version.to_string()).unwrap(), UnixNanos::new(at));
+        let counted: Vec<u64> = (0..).zip("AABABBABBBB".chars()).filter_map(&mut add).map(UnixNanos::get).collect();
+        assert_eq!(counted, [7, 8]);
+    }
+
+    #[test]
+    fn a_field_is_found_by_its_path_or_by_a_key_with_dots() {
+        for body in ["{\"git\": {\"id\": \"4f1c2e9\"}}", "\u{feff}{\"git.id\": \"4f1c2e9\"}\r\n"] {
+            assert_eq!(field_of(body, "git.id").as_deref(), Some("4f1c2e9"));
+        }
+        assert_eq!([field_of("<html>", "git"), field_of("{\"git\": {}}", "git")], [None, None]);
+    }
+}

@@ -1,0 +1,202 @@
+//! A tenant's environments as this node shows them: those of the ledger, with the reports in its backlog applied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Event, Place, Timeline};
+use plimsoll_domain::ledger::{
+    Change, Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, Sequence, decide, epochs,
+};
+use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_store::ledger::{Ledger, LedgerError, merge_histories};
+use plimsoll_wire::http::v1;
+use tokio::task::yield_now;
+
+use super::order::{self, repository_of, short_name};
+use super::settings::ConfiguredEnvironments;
+use crate::repositories::all::Repositories;
+
+/// Other tasks run after this many environments.
+const PAGE: usize = 100;
+
+pub(crate) struct Environments<'a> {
+    ledger: &'a Ledger,
+    tenant: &'a TenantId,
+    configured: &'a ConfiguredEnvironments,
+    repositories: &'a Repositories,
+    /// The rows that the backlog changes; `None` removes one.
+    pending_rows: BTreeMap<Key, Option<Row>>,
+    /// The events that the backlog would have now, by the numbers that they would get.
+    pending_events: BTreeMap<Sequence, Event>,
+    /// Which of those answers each report.
+    pending_answers: BTreeMap<CommandId, Sequence>,
+}
+
+impl<'a> Environments<'a> {
+    pub(crate) fn new(
+        consensus: &'a Consensus,
+        tenant: &'a TenantId,
+        configured: &'a ConfiguredEnvironments,
+        repositories: &'a Repositories,
+        backlog: &[Command],
+    ) -> Result<Self, LedgerError> {
+        let state = consensus.ledger().tenant(tenant);
+        let mut draft = Draft::over(&state);
+        let mut pending_events = BTreeMap::new();
+        let mut pending_answers = BTreeMap::new();
+        for command in backlog.iter().filter(|command| matches!(command.body, CommandBody::Environments(_))) {
+            match decide(&draft, command, consensus.now())? {
+                Decision::Event(event) => {
+                    draft.apply(&event)?;
+                    pending_answers.insert(command.id.clone(), event.answered_by());
+                    if let EventBody::Environments(body) = event.body {
+                        pending_events.insert(event.sequence, body);
+                    }
+                }
+                Decision::Done { by } => drop(pending_answers.insert(command.id.clone(), by)),
+                Decision::Refused(_) => {}
+            }
+        }
+        let pending_rows = draft.into_changes().0.map(|change| match change {
+            Change::Add(row) | Change::Put(row) => (row.key(), Some(row)),
+            Change::Remove(key) => (key, None),
+        });
+        let pending_rows = pending_rows.collect();
+        Ok(Self {
+            ledger: consensus.ledger(),
+            tenant,
+            configured,
+            repositories,
+            pending_rows,
+            pending_events,
+            pending_answers,
+        })
+    }
+
+    pub(crate) fn get(&self, name: &EnvironmentName) -> Result<Option<Environment>, LedgerError> {
+        match self.pending_rows.get(&Key::Environment(name.clone())) {
+            Some(Some(Row::Environment(pending))) => Ok(Some(pending.clone())),
+            _ => self.ledger.environment(self.tenant, name),
+        }
+    }
+
+    pub(super) fn timeline(&self, name: &EnvironmentName) -> Result<Timeline, LedgerError> {
+        match self.pending_rows.get(&Key::Timeline(name.clone())) {
+            Some(Some(Row::Timeline(pending))) => Ok(pending.clone()),
+            _ => Timeline::of(&self.ledger.tenant(self.tenant), name),
+        }
+    }
+
+    /// Up to `limit` environments after a name, by name, without the hidden ones.
+    pub(super) async fn by_name(
+        &self,
+        mut after: Option<EnvironmentName>,
+        limit: usize,
+    ) -> Result<Vec<Environment>, LedgerError> {
+        let mut shown = Vec::new();
+        loop {
+            let page = self.page(after.as_ref())?;
+            after = page.get(PAGE - 1).map(|last| last.name.clone());
+            for environment in page {
+                if shown.len() < limit && !self.is_hidden(&environment)? {
+                    shown.push(environment);
+                }
+            }
+            if after.is_none() || shown.len() == limit {
+                return Ok(shown);
+            }
+            yield_now().await;
+        }
+    }
+
+    /// All but the hidden ones, in the order in which they get a change.
+    pub(crate) async fn in_order(&self) -> Result<Vec<Environment>, LedgerError> {
+        let mut all = self.by_name(None, usize::MAX).await?;
+        order::sort(&mut all, self.configured, self.tenant);
+        Ok(all)
+    }
+
+    /// The deployments before a place, newest first.
+    pub(crate) fn history(
+        &self,
+        name: &EnvironmentName,
+        before: Option<Place>,
+    ) -> impl Iterator<Item = Result<Deployment, LedgerError>> {
+        let pending = self.pending_rows.values().rev().filter_map(move |row| match row {
+            Some(Row::Deployment(of, one)) if of == name && before.is_none_or(|before| one.place() < before) => {
+                Some(Ok(one.clone()))
+            }
+            _ => None,
+        });
+        let is_replaced = move |one: &Deployment| {
+            one.report.is_some_and(|id| {
+                self.pending_rows.contains_key(&Key::TimedDeployment(name.clone(), one.deployed_at, id))
+            })
+        };
+        let stored = self.ledger.deployments(self.tenant, name, before);
+        merge_histories(pending, stored.filter(move |one| !one.as_ref().is_ok_and(is_replaced)))
+    }
+
+    /// The event that a report in the backlog would have now.
+    pub(super) fn pending_event(&self, id: &CommandId) -> Option<&Event> {
+        self.pending_events.get(self.pending_answers.get(id)?)
+    }
+
+    /// To be read after the deployments whose versions are wanted.
+    pub(super) fn epochs(&self) -> Result<Epochs, LedgerError> {
+        epochs(&self.ledger.tenant(self.tenant))
+    }
+
+    pub(super) fn environment_json(&self, environment: &Environment, epochs: &Epochs) -> v1::Environment {
+        v1::Environment {
+            name: environment.name.to_string(),
+            current: self.deployment_json(&environment.current, epochs),
+            retained_package_ids: environment.retained.iter().map(ToString::to_string).collect(),
+        }
+    }
+
+    pub(super) fn deployment_json(&self, deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
+        let package = deployment.package.as_ref();
+        let commit = CommitRef::at_end_of(deployment.subject.as_str());
+        let pending = self.pending_events.contains_key(&deployment.sequence);
+        v1::Deployment {
+            version: if pending { 0 } else { deployment.version_in(epochs).number() },
+            package_id: package.map(|package| package.id.to_string()),
+            package_name: package.map(|package| package.name.to_string()),
+            manifest_digest: package.map(|package| package.manifest_digest.to_string()),
+            image: (package.is_none() && commit.is_none()).then(|| deployment.subject.to_string()),
+            commit: commit.map(|commit| commit.to_string()),
+            url: deployment.url.clone().map(String::from),
+            deployed_at: deployment.deployed_at.to_text(),
+            deployed_by: deployment.deployed_by.to_string(),
+            source: Some(deployment.source().name().to_owned()),
+            pending,
+        }
+    }
+
+    fn page(&self, after: Option<&EnvironmentName>) -> Result<Vec<Environment>, LedgerError> {
+        let pending = self.pending_rows.values().filter_map(|row| match row {
+            Some(Row::Environment(pending)) if Some(&pending.name) > after => Some(pending.clone()),
+            _ => None,
+        });
+        let all = self.ledger.environments(self.tenant, after, PAGE)?.into_iter().chain(pending);
+        let by_name: BTreeMap<_, _> = all.map(|environment| (environment.name.clone(), environment)).collect();
+        Ok(by_name.into_values().take(PAGE).collect())
+    }
+
+    /// A forge can record a wrong commit. So its `acme/web/production` is hidden while a job or a URL reports `acme/web` in `production`.
+    fn is_hidden(&self, environment: &Environment) -> Result<bool, LedgerError> {
+        let name = environment.current.source().is_forge().then(|| short_name(environment)).flatten();
+        let Some(other) = name.map(|name| self.get(&name)).transpose()?.flatten() else { return Ok(false) };
+        let followed = |one: &Environment| self.repositories.named(self.tenant, &repository_of(one)?);
+        Ok(match (followed(environment), followed(&other)) {
+            (Some(own), Some(of_other)) => Arc::ptr_eq(own, of_other),
+            (Some(own), None) => CommitRef::at_end_of(other.current.subject.as_str()).is_some_and(|commit| {
+                commit.may_be_in(own.name.as_ref()) && own.history().find(commit.digits()).is_some()
+            }),
+            (None, _) => repository_of(environment) == repository_of(&other),
+        })
+    }
+}

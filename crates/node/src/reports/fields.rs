@@ -1,0 +1,32 @@
+//! The fields that reports of deployments and of verdicts both have.
+
+use plimsoll_domain::ledger::environments::counts_from;
+use plimsoll_domain::timestamp::UnixNanos;
+
+use crate::http::error::{ApiError, invalid};
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SenderTime {
+    /// From when the report counts.
+    pub(crate) at: UnixNanos,
+    /// The time that its sender has given, if any.
+    pub(crate) claimed: Option<UnixNanos>,
+}
+
+impl SenderTime {
+    pub(crate) fn parse(field: &str, text: Option<&str>, arrival: UnixNanos) -> Result<Self, ApiError> {
+        let rule = "must be a time of RFC 3339 with its zone, such as 2026-12-24T18:30:00Z";
+        let claimed = text.map(|text| UnixNanos::from_rfc3339(text).ok_or_else(|| invalid(field, rule))).transpose()?;
+        let at = counts_from(claimed.unwrap_or(arrival), arrival).map_err(|rule| invalid(field, rule))?;
+        Ok(Self { at, claimed })
+    }
+}
+
+/// Pages link to it, so other schemes are refused.
+pub(crate) fn web_link<'a>(field: &str, text: &'a str) -> Result<&'a str, ApiError> {
+    let is_web = |scheme: &str| scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("http");
+    if !text.split_once("://").is_some_and(|(scheme, rest)| is_web(scheme) && !rest.is_empty()) {
+        return Err(invalid(field, "must begin with https:// or http://, and have a host"));
+    }
+    Ok(text)
+}

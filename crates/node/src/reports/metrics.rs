@@ -1,0 +1,35 @@
+//! Metrics of the backlog and of the sources.
+
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::SourceStatus;
+
+use crate::app::App;
+use crate::metrics::text_format::{counter, escaped, gauge};
+
+pub(crate) fn render(app: &App, text: &mut String) {
+    let age_of =
+        |time: &Option<String>| Some((app.wall_clock)().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
+    let backlog = app.backlog.status().unwrap_or_default();
+    gauge(text, "plimsoll_backlog_reports", "Reports that wait on this node's disk for a quorum.")
+        .value(backlog.reports);
+    gauge(text, "plimsoll_backlog_age_seconds", "How long the oldest of them has waited.")
+        .value(age_of(&backlog.oldest_at).unwrap_or_default());
+    counter(text, "plimsoll_backlog_refusals_total", "Reports that this node accepted, and the ledger refused later.")
+        .value(backlog.refused);
+
+    let sources = app.sources.status(app.ledger.as_ref());
+    let labels = |SourceStatus { tenant, kind, name, .. }: &SourceStatus| {
+        format!("tenant=\"{tenant}\",kind=\"{kind}\",source=\"{}\"", escaped(name))
+    };
+    let mut family = gauge(text, "plimsoll_source_failing", "1 if the latest delivery or poll of a source has failed.");
+    for source in &sources {
+        family.sample(labels(source), u8::from(source.error.is_some()));
+    }
+    let mut family =
+        gauge(text, "plimsoll_source_delivery_age_seconds", "Time since a source last delivered to this node.");
+    for source in &sources {
+        if let Some(age) = age_of(&source.delivered_at) {
+            family.sample(labels(source), age);
+        }
+    }
+}

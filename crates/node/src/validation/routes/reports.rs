@@ -1,0 +1,108 @@
+//! Takes the verdicts of a team's own CI.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use http::request::Parts;
+use plimsoll_domain::ledger::validation::{Action, CheckResult, Colour, CommitId, Label};
+use plimsoll_wire::http::v1;
+use plimsoll_wire::problem::Kind;
+
+use super::QueuePath;
+use super::commits::find_commit;
+use crate::app::App;
+use crate::http::documented_problems::OfVerdict;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::NoQuery;
+use crate::http::ledger::Writing;
+use crate::http::response::json;
+use crate::reports::fields::{SenderTime, web_link};
+use crate::validation::ingest::refresh;
+use crate::validation::queue_handle::QueueHandle;
+use crate::validation::views;
+
+/// Report the verdict of your own CI
+///
+/// For a queue with the runner `external`, and any commit of its first-parent line. The newest report of a commit counts, so green can
+/// turn red. Each change of the verdict is a new request.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/reports",
+    params(
+        QueuePath,
+        ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
+            description = "Identifies the request for 7 days: a repeated request, at any node, changes nothing."),
+    ),
+    request_body = v1::VerdictReport,
+    responses((status = 200, description = "The state of the commit afterwards.", body = v1::ValidationWhy), OfVerdict),
+)]
+pub(super) async fn post_report(
+    app: App,
+    mut writing: Writing,
+    path: QueuePath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &writing.tenant)?;
+    let report: v1::VerdictReport = writing.receive_json(&head, body).await?;
+    if !queue.settings.is_external {
+        let detail = format!(
+            "the queue {} has the runner {}: only one with runner = \"external\" takes reports",
+            queue.settings.name,
+            queue.runner_name()
+        );
+        return Err(ApiError::new(Kind::OtherRunner, detail));
+    }
+    let colour = match report.colour() {
+        v1::Colour::Green => Colour::Green,
+        v1::Colour::Red => Colour::Red,
+        _ => return Err(invalid("colour", "must be green or red")),
+    };
+    let link = report.link.as_deref().map(link).transpose()?;
+    writing.ledger.catch_up_with_latest().await?;
+    let commit = commit_on_line(&app, queue, &report.commit).await?;
+    // It arrives after all results that are known, also if the clocks differ.
+    let known = queue.read(|state| state.checks(&commit)).await?.unwrap_or_default().results;
+    let arrival =
+        known.iter().map(|result| result.at.after(Duration::from_nanos(1))).fold(writing.ledger.now(), Ord::max);
+    let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival)?.at;
+    let result = CheckResult { check: Label::default(), colour, at, id: 0, link };
+    let required = queue.settings.checks.clone();
+    writing.submit(queue.command(Action::Report { commit: commit.clone(), result, required })).await?;
+    let queue_path = head.uri.path().strip_suffix("/reports").unwrap_or_default();
+    Ok(json(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?))
+}
+
+fn link(text: &str) -> Result<Label, ApiError> {
+    let link = Label::new(web_link("link", text.trim())?);
+    if link.as_str() != text.trim() {
+        return Err(invalid(
+            "link",
+            format_args!("must have at most {} bytes, and no control characters", Label::BYTES_MAX),
+        ));
+    }
+    Ok(link)
+}
+
+/// A build can be faster than the poller, so the branch is read if the commit is not known.
+async fn commit_on_line(app: &App, queue: &Arc<QueueHandle>, text: &str) -> Result<CommitId, ApiError> {
+    if let Some(commit) = known_on_line(app, queue, text).await? {
+        return Ok(commit);
+    }
+    refresh(queue).await?;
+    known_on_line(app, queue, text).await?.ok_or_else(|| {
+        let detail = format!(
+            "the commit is not on the first-parent line of {}: report only builds of that branch, not of pull requests",
+            queue.settings.branch
+        );
+        ApiError::new(Kind::NotFound, detail).in_field("commit")
+    })
+}
+
+async fn known_on_line(app: &App, queue: &QueueHandle, text: &str) -> Result<Option<CommitId>, ApiError> {
+    let Some(commit) = find_commit(app, queue, "commit", text).await? else { return Ok(None) };
+    Ok(queue.read(|state| state.position(&commit)).await?.map(|_| commit))
+}

@@ -1,0 +1,87 @@
+//! The commands, events and rows of deployments with a time and of reported verdicts, and the records of a backlog.
+
+use plimsoll_domain::id::LedgerId;
+use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Source, Target};
+use plimsoll_domain::ledger::packages::Subject;
+use plimsoll_domain::ledger::validation::{self, Action, CheckResult, Colour, CommitId, Label, QueueName};
+use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Row, State, decide};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::peer::ledger::{
+    Question, decode_backlog_bounds, decode_kept_command, decode_question, encode_backlog_bounds, encode_kept_command,
+    encode_question, known_since,
+};
+use plimsoll_wire::record::ledger::{RecordedEvent, decode_event, decode_row, encode_event, encode_row};
+
+use super::ledger::command;
+use super::{expect_frame, expect_record};
+
+const NOW: UnixNanos = UnixNanos::new(1_776_881_051_000_000_001);
+
+fn of_queue(action: Action) -> CommandBody {
+    validation::Command { queue: QueueName::parse("web/main").unwrap(), action }.into()
+}
+
+fn story() -> Vec<(&'static str, CommandBody)> {
+    let name = EnvironmentName::parse("production").unwrap();
+    let deploy = |source, commit: &str, nanos: u64| {
+        let (target, at) = (Target::Commit(Subject::parse(commit).unwrap()), UnixNanos::new(NOW.get() - 10 + nanos));
+        Command::Deploy { name: name.clone(), target, url: None, expected: Expected::Unsaid, timing: None }
+            .timed(source, at, Some(at))
+            .into()
+    };
+    let (check, link) = (Label::new("ci.yml"), Some(Label::new("https://ci.example/42")));
+    let result = CheckResult { check: check.clone(), colour: Colour::Green, at: NOW, id: u64::MAX, link };
+    vec![
+        ("deployed", deploy(Source::Github, "acme/web@aaaaaaa", 1)),
+        ("confirmed", deploy(Source::Github, "acme/web@aaaaaaa", 3)),
+        ("late", deploy(Source::Gitlab, "acme/web@bbbbbbb", 2)),
+        ("deleted", Command::Delete { name: name.clone(), expected: Expected::Unsaid, keeps_time: true }.into()),
+        ("again", deploy(Source::Url, "acme/web@ccccccc", 11)),
+        (
+            "check",
+            of_queue(Action::Report {
+                commit: CommitId::parse(&"a".repeat(40)).unwrap(),
+                result,
+                required: vec![check],
+            }),
+        ),
+    ]
+}
+
+#[test]
+fn golden_commands_events_and_rows_of_reports() {
+    let mut state = State::default();
+    let mut submit = |number, body: CommandBody| {
+        let Ok(Decision::Event(event)) = decide(&state, &command(number, body), NOW) else {
+            panic!("no event {number}")
+        };
+        state.fold(&event);
+        event
+    };
+    submit(1, of_queue(Action::Configure { slots: 1 }));
+    let mut commands = vec![command(2, of_queue(Action::CancelBuilds))];
+    for (number, (name, body)) in (3..).zip(story()) {
+        commands.push(command(number, body.clone()));
+        let event = submit(number, body);
+        expect_record(&format!("report-event-{name}"), &event, &encode_event(&RecordedEvent::from(&event)), |bytes| {
+            decode_event(bytes).unwrap().event().unwrap()
+        });
+    }
+    for (number, row) in (1..).zip(state.rows().filter(|row| !matches!(row, Row::StreamHead(_) | Row::Answer(..)))) {
+        expect_record(&format!("report-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
+    }
+    assert!(commands.iter().all(|command| known_since(&command.body) == 12));
+    let question = Question::Commands { ledger: LedgerId::new(7), commands };
+    expect_frame(12, "ledger-asks-report-commands", &question, &encode_question(&question), decode_question);
+}
+
+#[test]
+fn golden_records_of_a_backlog() {
+    let kept = (NOW, command(1, story().remove(0).1));
+    expect_record("backlog-report", &kept, &encode_kept_command(kept.0, &kept.1), |bytes| {
+        decode_kept_command(bytes).unwrap()
+    });
+    expect_record("backlog-bounds", &(7..300), &encode_backlog_bounds(&(7..300)), |bytes| {
+        decode_backlog_bounds(bytes).unwrap()
+    });
+}
