@@ -257,3 +257,23 @@ impl Appender {
 pub(super) fn small(count: usize) -> u32 {
     u32::try_from(count).expect("the limit on commits is far below 2^32")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_commit_after_the_limit_is_refused_with_the_limit() {
+        // Only the last chunk is counted; the others are taken to be full.
+        let mut appender = Commits::default().appender();
+        let add = |appender: &mut Appender, index: usize| {
+            let id = &format!("{index:040x}");
+            appender.add(&NewCommit { id, parents: "", committed_at_s: 0, authorship: "", message: "" })
+        };
+        (1..COMMITS_MAX % CHUNK_COMMITS).for_each(|index| add(&mut appender, index).unwrap());
+        appender.commits.chunks.splice(..0, (0..COMMITS_MAX / CHUNK_COMMITS).map(|_| Arc::default()));
+        add(&mut appender, COMMITS_MAX).unwrap();
+        let error = add(&mut appender, COMMITS_MAX + 1).unwrap_err();
+        assert!(error.to_string().contains("more than 10000000 commits"), "{error}");
+    }
+}

@@ -1,8 +1,8 @@
 //! The habits of forges and people in the messages of commits. A new habit is one row.
 
 use self::Form::{
-    BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, ReapplyWord, RevertLine,
-    RevertWord, RevertedId, Rule, Trailer, Wrapper,
+    BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
+    RevertLine, RevertWord, RevertedId, Rule, Trailer, Wrapper,
 };
 use super::trace::Sign::{self, Bang, Hash};
 
@@ -36,6 +36,8 @@ pub(super) enum Form {
     DoubtWord(&'static str),
     /// The same, but only right before the word.
     DoubtBefore(&'static str),
+    /// Begins like a word for a revert, and is none.
+    OtherWord(&'static str),
     /// Only an example of how the other rows work together.
     Rule,
 }
@@ -94,6 +96,8 @@ static FORMS: &[(Form, &str, &str)] = &[
     (RevertWord("revert"), "Revert \"A (#7)\" (#9)", "Merges #9, Reverts1 'A (#7)', Reverts2 #7"),
     (RevertWord("undo"), "chore: undo PR 7", "Reverts3 7, Reverts4 'PR 7'"),
     (RevertWord("back out \""), "Back out \"A\"", "Reverts1 'A'"),
+    (OtherWord("undoc"), "Drop the undocumented \"A\"\n\nBackport of #7", "Backports #7"),
+    (OtherWord("undoable"), "Add an undoable \"A\"", ""),
     (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reapplies1 'A'"),
     (ReapplyWord("re-apply"), "Re-apply \"A\"", "Reapplies1 'A'"),
     (ReapplyWord("reland"), "Reland: A", "Reapplies4 'A'"),

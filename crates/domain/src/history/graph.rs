@@ -28,6 +28,8 @@ pub(super) struct Graph {
     places: Vec<Place>,
     /// Those of all vertices, one after the other.
     parents: Vec<Vertex>,
+    /// By vertex: whether its first-parent line begins where the trunk does.
+    has_trunk_root: Vec<bool>,
     /// The head of the default branch, whose first-parent line is the trunk.
     trunk_head: u32,
 }
@@ -52,7 +54,14 @@ impl Vertex {
 impl Graph {
     pub(super) fn new(commits: Commits) -> Self {
         let (vertices, places) = (vec![NONE; commits.len()], Vec::with_capacity(commits.len()));
-        Self { parents: Vec::with_capacity(commits.len()), commits, vertices, places, trunk_head: NONE }
+        Self {
+            parents: Vec::with_capacity(commits.len()),
+            commits,
+            vertices,
+            places,
+            trunk_head: NONE,
+            ..Self::default()
+        }
     }
 
     /// Adds a commit and its ancestors. The first one is the head of the trunk.
@@ -89,6 +98,8 @@ impl Graph {
         }
         self.vertices[slot as usize] = vertex;
         self.places.push(Place { slot, parents_end: small(self.parents.len()), found_from, merged_by, trunk_end });
+        let first_parent = self.parents(Vertex(vertex)).first();
+        self.has_trunk_root.push(first_parent.map_or(vertex == 0, |parent| self.has_trunk_root[parent.index()]));
     }
 
     pub(super) const fn len(&self) -> usize {
@@ -150,6 +161,11 @@ impl Graph {
 
     pub(super) fn is_on_trunk(&self, vertex: Vertex) -> bool {
         self.places[vertex.index()].found_from == 0
+    }
+
+    /// Whether only one of two commits has the root of the trunk. The other may come from another repository.
+    pub(super) fn are_strangers(&self, one: Vertex, other: Vertex) -> bool {
+        self.has_trunk_root[one.index()] != self.has_trunk_root[other.index()]
     }
 
     pub(super) const fn is_in_default_branch(&self, vertex: Vertex) -> bool {

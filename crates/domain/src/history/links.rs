@@ -115,7 +115,7 @@ impl Links {
         let has_its_title = || plain_title(graph.title(copy)) == plain_title(graph.title(original));
         let is_in_time = match link {
             Link::Backports => true,
-            Link::Merges | Link::Follows => is_later() || has_its_title(),
+            Link::Merges | Link::Follows => (is_later() && !graph.are_strangers(original, copy)) || has_its_title(),
             _ => false,
         };
         is_in_time

@@ -185,8 +185,11 @@ struct Undoing<'a> {
 
 impl<'a> Undoing<'a> {
     fn of(text: &'a str) -> Option<Self> {
+        let is_meant = |(before, _): &(&str, &str)| {
+            !forms().any(|form| matches!(form, Form::OtherWord(word) if text[before.len()..].starts_with(word)))
+        };
         let found = forms().filter_map(|form| match form {
-            Form::RevertWord(word) => Some((places(text, word).next()?, false)),
+            Form::RevertWord(word) => Some((places(text, word).find(is_meant)?, false)),
             Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
             _ => None,
         });

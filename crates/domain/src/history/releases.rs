@@ -74,6 +74,11 @@ impl Releases {
                 counted().filter(has_it).partition(|tag| reach.at(tag.commit).has_original);
             own.dedup_by_key(|tag| tag.version.line());
             copies.dedup_by_key(|tag| tag.version.line());
+            // A copy on the trunk is in all later lines. They come last, so that its first release is shown.
+            let mut causes = BTreeSet::new();
+            let (copies, heirs): (Vec<_>, Vec<_>) =
+                copies.into_iter().partition(|tag| causes.insert(reach.at(tag.commit).cause));
+            let copies = copies.iter().rev().chain(heirs.iter().rev());
             let reverting = |first: &Tag| {
                 let later =
                     counted().filter(|tag| tag.version.line() == first.version.line() && tag.version > first.version);
@@ -82,7 +87,7 @@ impl Releases {
             // A later line may keep what the first one has reverted.
             let lasting =
                 own.iter().skip(1).find(|tag| reverting(tag).is_none()).filter(|_| reverting(own[0]).is_some());
-            for first in own.first().into_iter().chain(lasting).chain(copies.iter().rev()).copied() {
+            for first in own.first().into_iter().chain(lasting).chain(copies).copied() {
                 if commits.len() == SHOWN_MAX || !commits.insert(first.commit) {
                     continue;
                 }

@@ -218,3 +218,53 @@ fn a_backport_counts_if_only_a_commit_inside_its_merge_has_the_trailer() {
     let history = repository.history();
     assert_eq!(presences(&history, &follow(&history, 7), [0, merge]), [Absent, Present]);
 }
+
+#[test]
+fn a_number_on_a_branch_of_another_history_is_a_backport_only_with_its_title() {
+    let mut repository = Repository::new();
+    repository.commit("main", "Log in (#7)");
+    let imported = repository.commit("charts-1.x", "Draw charts (#1)");
+    repository.merge("main", &[imported], "Import the charts");
+    let [of_imported, of_unmerged] = ["charts-1.x", "pages"].map(|branch| repository.commit(branch, "Add axes (#7)"));
+    // In a shallow clone, each branch has a root of its own.
+    let copy = repository.commit("1.x", "Log in (#7) (#9)");
+    let history = repository.history();
+    assert_eq!(presences(&history, &follow(&history, 7), [of_imported, of_unmerged, copy]), [Absent, Absent, Present]);
+}
+
+#[test]
+fn a_word_that_only_begins_like_undo_reverts_nothing() {
+    assert_leaves("Dark mode (#7)", "Describe the undocumented \"dark mode\" (#9)", Present);
+    assert_leaves("Dark mode (#7)", "Undock the panel of #7 (#9)", Present);
+    assert_leaves("Dark mode (#7)", "It was undocumented, so this undoes #7 (#9)", Reverted);
+}
+
+#[test]
+fn a_change_id_links_copies_whatever_their_titles_and_authors() {
+    let mut repository = Repository::new();
+    repository.branch("1.x", 0);
+    repository.commit("main", "Log in (#7)\n\nChange-Id: I1");
+    let commits = ["Log in\n\nChange-Id: I2", "Add a form\n\nChange-Id: I1"].map(|one| repository.commit("1.x", one));
+    let history = repository.history();
+    assert_eq!(presences(&history, &follow(&history, 7), commits), [Absent, Present]);
+}
+
+#[test]
+fn a_quoted_title_means_the_newest_ancestor_with_it_that_is_in_force() {
+    let mut repository = Repository::new();
+    let titles = ["Update (#7)", "Update (#8)", "Revert \"Update\"", "Revert \"Update\""];
+    let [_, _, first, second] = titles.map(|title| repository.commit("main", title));
+    let history = repository.history();
+    let found = [7, 8].map(|one| presences(&history, &follow(&history, one), [first, second]));
+    assert_eq!(found, [[Present, Reverted], [Reverted, Reverted]]);
+}
+
+#[test]
+fn a_second_number_in_a_title_is_no_backport_before_its_merge() {
+    let mut repository = Repository::new();
+    repository.branch("1.x", 0);
+    let early = repository.commit("1.x", "Prepare sessions (#7) (#9)");
+    repository.commit("main", "Log in (#7)");
+    let history = repository.history();
+    assert_eq!(presences(&history, &follow(&history, 7), [early]), [Absent]);
+}

@@ -1,6 +1,6 @@
 //! Which tags are shown for a change.
 
-use super::{Presence, Repository, follow};
+use super::{History, Presence, Repository, follow};
 
 /// The releases of #7.
 fn shown(repository: &Repository) -> Vec<String> {
@@ -134,4 +134,25 @@ fn a_pick_of_the_only_commit_of_a_reverting_merge_reverts_too() {
     let release = repository.pick("stable", inside);
     repository.tag("v1.0.0", release);
     assert_eq!(shown(&repository), [""; 0]);
+}
+
+#[test]
+fn lines_that_inherit_a_copy_do_not_crowd_out_its_first_release() {
+    let mut repository = Repository::new();
+    repository.branch("1.0", 0);
+    let fix = repository.commit("1.0", "Close the socket (#7)");
+    repository.tag("v1.0.1", fix);
+    repository.commit("main", "Close the socket (#7) (#9)");
+    for minor in 1..9 {
+        let release = repository.commit("main", "Release");
+        repository.tag(&format!("v1.{minor}.0"), release);
+    }
+    assert_eq!(shown(&repository), ["v1.0.1", "v1.1.0", "v1.8.0", "v1.7.0", "v1.6.0"]);
+}
+
+#[test]
+fn patterns_choose_the_tags_that_are_releases() {
+    let repository = released_as(&[&["v1.0.0"], &["deploy-9"], &["deploy-10"]]);
+    let history = History::new(repository.read(), &repository.refs, &[], &["deploy-*".to_owned()]);
+    assert_eq!(Vec::from_iter(history.releases(&follow(&history, 7)).iter().map(|one| one.tag)), ["deploy-9"]);
 }
