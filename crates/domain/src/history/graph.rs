@@ -20,6 +20,9 @@ const NONE: u32 = u32::MAX;
 /// Marks a commit that the walk has entered, and not left yet.
 const ENTERED: u32 = u32::MAX - 1;
 
+/// So many vertices in a row are a block. The random histories of the tests are short.
+pub(super) const BLOCK: usize = if cfg!(test) { 3 } else { 128 };
+
 #[derive(Default)]
 pub(super) struct Graph {
     pub(super) commits: Commits,
@@ -30,6 +33,8 @@ pub(super) struct Graph {
     parents: Vec<Vertex>,
     /// By vertex: whether its first-parent line begins where the trunk does.
     has_trunk_root: Vec<bool>,
+    /// By block; `None` if it has a root.
+    oldest_parents: Vec<Option<Vertex>>,
     /// The head of the default branch, whose first-parent line is the trunk.
     trunk_head: u32,
 }
@@ -100,6 +105,11 @@ impl Graph {
         self.places.push(Place { slot, parents_end: small(self.parents.len()), found_from, merged_by, trunk_end });
         let first_parent = self.parents(Vertex(vertex)).first();
         self.has_trunk_root.push(first_parent.map_or(vertex == 0, |parent| self.has_trunk_root[parent.index()]));
+        let oldest = self.parents(Vertex(vertex)).iter().min().copied();
+        match self.oldest_parents.get_mut(vertex as usize / BLOCK) {
+            Some(of_block) => *of_block = oldest.min(*of_block),
+            None => self.oldest_parents.push(oldest),
+        }
     }
 
     pub(super) const fn len(&self) -> usize {
@@ -143,6 +153,11 @@ impl Graph {
     pub(super) fn parents(&self, vertex: Vertex) -> &[Vertex] {
         let end = |index: usize| self.places[index].parents_end as usize;
         &self.parents[vertex.index().checked_sub(1).map_or(0, end)..end(vertex.index())]
+    }
+
+    /// The oldest parent of any commit in the block of this one; `None` if one of them has no parent.
+    pub(super) fn oldest_parent_in_block(&self, vertex: Vertex) -> Option<Vertex> {
+        self.oldest_parents[vertex.index() / BLOCK]
     }
 
     pub(super) fn is_merge(&self, vertex: Vertex) -> bool {

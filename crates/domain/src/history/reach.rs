@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::commits::small;
-use super::graph::{Graph, Vertex};
+use super::graph::{BLOCK, Graph, Vertex};
 use super::links::{Effect, Links};
 
 /// A set of the parts of a change, a bit for each.
@@ -173,7 +173,21 @@ impl Reach {
     fn sweep(&mut self, graph: &Graph, events: &BTreeMap<Vertex, Event>) {
         let mut by_events = ByEvents::from([(self.regions[0].events.clone(), vec![0])]);
         let mut events = events.iter().enumerate().peekable();
-        for vertex in (small(self.start)..small(graph.len())).map(Vertex) {
+        // All vertices from `run_start` on are in the stretch `run`.
+        let (mut run_start, mut run) = (Vertex(0), 0);
+        while self.start + self.stretch_of.len() < graph.len() {
+            let vertex = Vertex(small(self.start + self.stretch_of.len()));
+            if let Some(last) = self.stretch_of.last().filter(|last| **last != run) {
+                (run_start, run) = (Vertex(vertex.0 - 1), *last);
+            }
+            // Far from the events, whole blocks have no parent outside the run.
+            if vertex.index().is_multiple_of(BLOCK) && graph.oldest_parent_in_block(vertex) >= Some(run_start) {
+                let end = graph.len().min(vertex.index() + BLOCK);
+                if events.peek().is_none_or(|(_, (at, _))| at.index() >= end) {
+                    self.stretch_of.resize(end - self.start, run);
+                    continue;
+                }
+            }
             let parents = graph.parents(vertex);
             let before = parents.first().map_or(0, |first| self.stretch(*first));
             let event = events.next_if(|(_, (at, _))| **at == vertex);
