@@ -1,6 +1,7 @@
 //! A real repository, followed through a bare mirror that has the commits of all branches and tags, but neither trees nor files.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -11,6 +12,7 @@ use plimsoll_domain::ledger::validation::CommitId;
 use crate::commit_stream;
 use crate::listing::{Heads, Listing, has_branch};
 use crate::local::{GitDir, LocalRepository};
+use crate::local_clone::objects_at;
 use crate::location::Transport;
 use crate::remote::Remote;
 use crate::repository::ScmError;
@@ -97,6 +99,9 @@ impl GitUpstream {
         }
         let refspecs = if self.is_path() { &REFSPECS } else { &REFSPECS[..2] };
         let Err(error) = self.remote.fetch(mirror, &options, refspecs).await else { return Ok(()) };
+        if error.to_string().contains("bad tree object") && self.borrow_objects(mirror).await? {
+            return self.remote.fetch(mirror, &options, refspecs).await;
+        }
         if !error.to_string().contains("did not send all necessary objects") {
             return Err(error);
         }
@@ -108,6 +113,14 @@ impl GitUpstream {
         }
         self.remote.fetch(mirror, &[FILTER], &missing).await?;
         self.remote.fetch(mirror, &options, refspecs).await
+    }
+
+    /// A clone that was made with `--filter=tree:0` cannot send a commit whose tree it lacks. So the mirror reads its objects in place,
+    /// and a fetch only copies the refs. Returns `false` for a URL.
+    async fn borrow_objects(&self, mirror: &LocalRepository) -> Result<bool, ScmError> {
+        let Some(objects) = objects_at(self.remote.location()).await else { return Ok(false) };
+        mirror.with_files(move |path| fs::write(path.join("objects/info/alternates"), objects + "\n")).await?;
+        Ok(true)
     }
 
     /// Fetches, and reads what is new.

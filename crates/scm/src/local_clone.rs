@@ -34,6 +34,14 @@ pub async fn checked_out_at(path: &str) -> Option<CommitId> {
     CommitId::parse(&ask(path, "rev-parse", &["--verify", "HEAD"]).await?).ok()
 }
 
+/// The absolute path of the objects of the repository at `path`. `None` for a URL.
+pub(crate) async fn objects_at(path: &str) -> Option<String> {
+    if Transport::of(path) != Ok(Transport::Path) {
+        return None;
+    }
+    ask(path, "rev-parse", &["--path-format=absolute", "--git-path", "objects"]).await
+}
+
 async fn ask(folder: &str, subcommand: &'static str, arguments: &[&str]) -> Option<String> {
     // These calls run nothing that the repository names, so it may belong to another user.
     let command = GitCommand::new(subcommand).setting("safe.directory=*").around(Path::new(folder));

@@ -139,6 +139,38 @@ async fn a_shallow_clone_is_read_again_when_it_is_deepened() {
 }
 
 #[tokio::test]
+async fn a_partial_clone_is_followed() {
+    for filter in ["blob:none", "tree:0"] {
+        let source = Source::new();
+        source.commit("First");
+        source.sh("git config uploadpack.allowFilter true && git clone . ../work");
+        let change = |folder: &str, name: &str| {
+            source.sh(&format!("cd ../{folder} && echo {name} > {name} && git add . && git commit -m {name}"));
+        };
+        let publish = |name: &str| {
+            change("work", name);
+            source.sh(&format!("git fetch --update-head-ok ../work main:main && git tag -m {name} {name} main"));
+        };
+        publish("a");
+        publish("b");
+        source.sh(&format!("git clone --filter={filter} file://$PWD ../clone"));
+        let mut follower = follow(&source, source.path("clone").to_str().unwrap());
+        assert!(follower.fetch().await);
+        assert_eq!((follower.commits.len(), follower.refs.tags.len()), (3, 2));
+        publish("c");
+        change("clone", "local");
+        source.sh("git -C ../clone fetch");
+        assert!(follower.fetch().await);
+        assert_eq!((follower.commits.len(), follower.refs.tags.len()), (5, 3));
+        // The mirror still has a ref to the commit that is pruned.
+        source
+            .sh("cd ../clone && git reset --hard HEAD~ && git reflog expire --expire=now --all && git gc --prune=now");
+        assert!(follower.fetch().await);
+        assert_eq!(follower.title(&follower.refs.branches["main"]), "b");
+    }
+}
+
+#[tokio::test]
 async fn messages_are_read_in_any_encoding_and_of_any_length() {
     let source = Source::new();
     source.commit("First");
