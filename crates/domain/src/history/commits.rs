@@ -2,7 +2,7 @@
 //!
 //! They lie in chunks that copies share, so a fetch adds to a million commits without doubling them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -75,8 +75,8 @@ pub(super) struct Record {
 /// Adds commits in any order. Their parents are looked up at the end.
 pub struct Appender {
     commits: Commits,
-    /// Those of the new commits, one after the other.
-    parents: Vec<ObjectId>,
+    /// Those of the new commits, by chunk. One list for all would leave tens of megabytes behind as it grows.
+    parents: BTreeMap<usize, Vec<ObjectId>>,
     /// The commits of queues' lines, which overlap.
     of_lines: BTreeSet<CommitId>,
     merged_by_lines: BTreeSet<CommitId>,
@@ -202,7 +202,7 @@ impl Appender {
                 true,
             );
         }
-        let Self { mut commits, mut parents, .. } = self;
+        let Self { mut commits, parents, .. } = self;
         let new = small(commits.by_id.len())..small(commits.len());
         if new.is_empty() {
             return commits;
@@ -211,14 +211,9 @@ impl Appender {
         let mut by_id: Vec<_> = commits.by_id.iter().copied().chain(new).collect();
         by_id.sort_unstable();
         commits.by_id = Arc::new(by_id);
-        for index in (0..commits.chunks.len()).rev() {
-            let chunk = &commits.chunks[index];
-            let missing = chunk.records.last().map_or(0, |last| last.ends[1] as usize) - chunk.parents.len();
-            let ids = parents.drain(parents.len() - missing..);
-            let slots: Vec<Slot> = ids.map(|id| commits.starting_with(id).next().unwrap_or(NO_SLOT)).collect();
-            if !slots.is_empty() {
-                Arc::make_mut(&mut commits.chunks[index]).parents.extend(slots);
-            }
+        for (index, ids) in parents {
+            let slots: Vec<Slot> = ids.iter().map(|id| commits.starting_with(*id).next().unwrap_or(NO_SLOT)).collect();
+            Arc::make_mut(&mut commits.chunks[index]).parents.extend(slots);
         }
         commits
     }
@@ -229,16 +224,16 @@ impl Appender {
             return;
         };
         let (title, traces) = read(commit.message, self.commits.repository());
-        let parents_before = self.parents.len();
-        self.parents.extend(commit.parents.split(' ').filter_map(whole_id));
+        let parents = self.parents.entry(self.commits.len() / CHUNK_COMMITS).or_default();
+        let parents_before = parents.len();
+        parents.extend(commit.parents.split(' ').filter_map(whole_id));
         if self.commits.len().is_multiple_of(CHUNK_COMMITS) {
             self.commits.chunks.push(Arc::default());
         }
         let chunk = Arc::make_mut(self.commits.chunks.last_mut().expect("one was just added if there was none"));
         chunk.titles.push_str(Label::new(title).as_str());
         chunk.traces.extend(traces);
-        let parents_end =
-            chunk.records.last().map_or(0, |last| last.ends[1]) + small(self.parents.len() - parents_before);
+        let parents_end = chunk.records.last().map_or(0, |last| last.ends[1]) + small(parents.len() - parents_before);
         chunk.records.push(Record {
             id,
             is_stub,
@@ -247,8 +242,8 @@ impl Appender {
             ends: [small(chunk.titles.len()), parents_end, small(chunk.traces.len())],
         });
         if chunk.records.len() == CHUNK_COMMITS {
-            chunk.titles.shrink_to_fit();
-            chunk.traces.shrink_to_fit();
+            // Copies have no spare room. `shrink_to_fit` would not do: the allocator keeps a block that is half used.
+            (*chunk, *parents) = (chunk.clone(), parents.clone());
         }
     }
 }

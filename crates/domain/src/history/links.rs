@@ -218,7 +218,8 @@ impl Linker<'_> {
     /// goes forward, unless they call themselves backports. Two pull requests on one line are two changes.
     fn link_twins(&mut self, key: impl Fn(Vertex) -> Option<Key>) {
         let graph = self.graph;
-        let mut keyed: Vec<_> = graph.vertices().filter_map(|vertex| Some((key(vertex)?, vertex))).collect();
+        let mut keyed = Vec::with_capacity(graph.len());
+        keyed.extend(graph.vertices().filter_map(|vertex| Some((key(vertex)?, vertex))));
         keyed.sort_unstable();
         for twins in keyed.chunk_by(|one, next| one.0 == next.0) {
             let first = twins[0].1;

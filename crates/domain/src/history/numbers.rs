@@ -36,7 +36,8 @@ impl Numbers {
         let mut numbers =
             Self { claims: Vec::new(), aliases: aliases(graph), standings: standings(graph, branch_heads) };
         let of_commit = |vertex| numbers.claimed_by(graph, vertex).map(move |number| (number, vertex));
-        let mut claims: Vec<_> = graph.vertices().flat_map(of_commit).collect();
+        let mut claims = Vec::with_capacity(graph.vertices().flat_map(of_commit).count());
+        claims.extend(graph.vertices().flat_map(of_commit));
         claims.sort_unstable();
         claims.dedup();
         numbers.claims = claims;
