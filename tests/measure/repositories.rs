@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use plimsoll_tests::node::{Node, binary};
+use plimsoll_tests::node::{Answer, Node, binary};
 use plimsoll_tests::trunk::{Trunk, send};
 use serde_json::{Value, json};
 
@@ -190,27 +190,34 @@ fn compare_posts(table: &mut Table, node: &Node) {
     let begun = Instant::now();
     let during = post_until(node, "during", || is_ready(node, begun));
     let ready = Instant::now();
-    // It asks for the state here too, so that both rates pay for that.
-    let afterwards = post_until(node, "afterwards", || is_ready(node, ready) && ready.elapsed() >= POSTING);
-    let found = format!("{} and {} a second: {}", digits(during), digits(afterwards), digits(during / afterwards));
-    table.row("posts of one client during the first reading, and afterwards", found);
+    let afterwards = post_until(node, "afterwards", || ready.elapsed() >= POSTING);
+    for ((what, during), afterwards) in ["posts", "cursors"].into_iter().zip(during).zip(afterwards) {
+        let found = format!("{} and {} a second: {}", digits(during), digits(afterwards), digits(during / afterwards));
+        table.row(&format!("{what} of one client during the first reading, and afterwards"), found);
+    }
 }
 
-/// Returns the posts a second.
-fn post_until(node: &Node, name: &str, is_over: impl Fn() -> bool) -> f64 {
-    let begun = Instant::now();
-    let mut posts = 0_u32;
+/// Posts, and reads the cursor of each post. Returns the rates of both, each in its own share of the time.
+fn post_until(node: &Node, name: &str, is_over: impl Fn() -> bool) -> [f64; 2] {
+    let (mut posts, mut posting, mut reading) = (0_u32, Duration::ZERO, Duration::ZERO);
     while !is_over() {
         for _ in 0..100 {
             let id = format!("{name}-{posts}");
             let transition =
                 json!({"artifact_id": id, "transition_id": id, "status": "in_review", "produced_refs": []});
-            let answer = node.post(&transition);
-            assert!(answer.status < 300, "{}", answer.text);
+            posting += timed(|| node.post(&transition));
+            reading += timed(|| node.get(&format!("/projections/{id}/cursor")));
             posts += 1;
         }
     }
-    f64::from(posts) / begun.elapsed().as_secs_f64()
+    [posting, reading].map(|taken| f64::from(posts) / taken.as_secs_f64())
+}
+
+fn timed(request: impl FnOnce() -> Answer) -> Duration {
+    let begun = Instant::now();
+    let answer = request();
+    assert!(answer.status < 300, "{}", answer.text);
+    begun.elapsed()
 }
 
 /// Makes about that many commits.
