@@ -18,7 +18,7 @@ pub(crate) fn broken(run: &Run, Deployments { accepted, history }: &Deployments)
         let is_disk_lost = run.losses.iter().any(|loss| Some(loss.store.0) == *kept_by && loss.at >= *asked_at);
         match history.iter().filter(|entry| *entry == commit).count() {
             0 if !is_disk_lost && !run.is_ledger_recovered => {
-                broken.push(format!("the deployment of {commit} is lost"))
+                broken.push(format!("the deployment of {commit} is lost"));
             }
             0 | 1 => {}
             times => broken.push(format!("the history has {commit} {times} times")),

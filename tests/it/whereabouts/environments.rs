@@ -40,9 +40,12 @@ fn an_environment_has_a_history_that_survives_a_restart_and_its_deletion() {
 #[test]
 fn a_new_environment_and_another_repository_are_pointed_out() {
     let team = Team::start(1);
-    let deploy = |commit| team.succeeds(&["deployed", commit, "--to", "eu", "--output", "text"]).remarks;
-    assert_eq!(deploy("acme/web@aaaaaaa"), "eu is a new environment.\n");
-    assert_eq!(deploy("acme/web@bbbbbbb"), "");
+    let deploy = |commit: &str| team.succeeds(&["deployed", commit, "--to", "eu", "--output", "text"]).remarks;
+    let [old, new] = ["One", "Two"].map(|title| format!("acme/web@{}", team.push(title)));
+    team.find(&new);
+    assert_eq!(deploy(&old), "eu is a new environment.\n");
+    assert_eq!(deploy(&new), "");
+    assert!(deploy("acme/web@bbbbbbb").contains("has not seen bbbbbbb on a branch or tag"));
     assert!(deploy("acme/api@ccccccc").starts_with("eu ran acme/web until now"));
 }
 

@@ -44,12 +44,14 @@ Example:
         #[command(flatten)]
         pages: PageArguments,
     },
-    /// Report that a package or a commit now runs in an environment
+    /// Report that a commit, a tag, an image or a package runs in an environment
     ///
     /// This is the last line of a deploy job; Plimsoll deploys nothing itself. The package, and the two that ran there before it, do not
     /// expire.
     #[command(after_help = "\
 Examples:
+  $ plimsoll deployed --to production --or-later
+  $ plimsoll deployed acme/web:main-4f1c2e9 --to staging --at 2026-12-24T18:30:00Z
   $ plimsoll deployed blake3:013c… --to eu-production --link https://eu.acme.example
   $ plimsoll deployed acme/web@4f1c2e9 --to staging
   $ plimsoll deployed acme/web@v1.4.2 --to lts")]

@@ -1,0 +1,95 @@
+//! The JSON of `GET /cluster`.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::ledger::LedgerStatus;
+use super::reports::{BacklogStatus, SourceStatus};
+use super::states::{MemberState, NodeState, typed_fields};
+
+/// A node, and its cluster as the node sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterStatus {
+    /// The id of this node.
+    pub node_id: String,
+    /// Its region.
+    pub region: String,
+    /// The state of the node: `starting`, `catching_up`, `ready`, `clock_fenced`, `read_only` or `leaving`.
+    #[schema(value_type = NodeState)]
+    pub state: String,
+    /// The number of facts on this node: transitions and tombstones of all tenants.
+    pub facts: u64,
+    /// A hash of all facts: two nodes have the same data if and only if their hashes are equal.
+    pub digest: String,
+    /// The name of the cluster; `null` for a single node.
+    #[schema(required = true)]
+    pub cluster: Option<String>,
+    /// The id of the cluster, which tells clusters with the same name apart: 16 hex digits, the same on all members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_id: Option<String>,
+    /// A problem between this node and the others, in words, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<String>,
+    /// Its address for other nodes; `null` for a single node.
+    #[schema(required = true)]
+    pub peer: Option<String>,
+    /// The version of its software.
+    pub version: String,
+    /// The state of the ledger on this node; omitted if the node does not take part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<LedgerStatus>,
+    /// The other members. Those that have left or were removed are last.
+    pub members: Vec<ClusterMember>,
+    /// The webhooks, forges and URLs from which this node gets facts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourceStatus>,
+    /// The reports that this node has accepted without a quorum. Absent if none waits, and none was refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<BacklogStatus>,
+}
+
+/// A member, as another node sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterMember {
+    /// The id of the member.
+    pub node_id: String,
+    /// Its region.
+    pub region: String,
+    /// `alive`, `suspect` or `down`, according to the failure detector; `gone` if it has left or was removed.
+    #[schema(value_type = MemberState)]
+    pub state: String,
+    /// Its address for clients: host and port.
+    pub http: String,
+    /// Its address for other nodes: host and port.
+    pub peer: String,
+    /// The version of its software.
+    pub version: String,
+    /// Whether this node is connected to it.
+    pub connected: bool,
+    /// The number of its changes that have not arrived here yet; `null` if it has not reported how many it has.
+    #[schema(required = true)]
+    pub lag_facts: Option<u64>,
+    /// All data that it had this number of milliseconds ago has arrived here; `null` if nothing is known since the start.
+    #[schema(required = true)]
+    pub lag_ms: Option<u64>,
+    /// How far its clock is ahead of this node's, in milliseconds; `null` if not measured yet.
+    #[schema(required = true)]
+    pub clock_offset_ms: Option<i64>,
+    /// The time of its last message, RFC 3339; `null` if there was none since the start.
+    #[schema(required = true)]
+    pub last_seen: Option<String>,
+    /// The number of its facts, from its last report.
+    #[schema(required = true)]
+    pub facts: Option<u64>,
+    /// A hash of all of its facts, from its last report.
+    #[schema(required = true)]
+    pub digest: Option<String>,
+    /// A problem with this member, if there is one.
+    #[schema(required = true)]
+    pub trouble: Option<String>,
+}
+
+typed_fields! {
+    ClusterStatus.state: NodeState;
+    ClusterMember.state: MemberState;
+}
