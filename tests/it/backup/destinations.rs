@@ -40,6 +40,27 @@ fn runs_at_the_same_time_take_turns_or_are_refused_and_leave_a_whole_backup() {
 }
 
 #[test]
+fn a_run_that_only_looks_whether_it_is_its_turn_does_not_fail_the_running_one() {
+    let (node, folder) = filled_node(1_000);
+    let bucket = Bucket::start(&folder.path().join("bucket"));
+    let lease = folder.path().join("bucket/artifacts/backups/leases/of-a-waiting-run");
+    let was_listed = std::cell::Cell::new(false);
+    // The lease appears with the manifest, and is in one listing.
+    bucket.refuse(move |request| {
+        if request.method() == "PUT" && request.uri().path().contains(".json") {
+            fs::write(&lease, "").unwrap();
+        } else if request.uri().query().is_some_and(|query| query.contains("leases"))
+            && lease.exists()
+            && was_listed.replace(true)
+        {
+            fs::remove_file(&lease).unwrap();
+        }
+        None
+    });
+    succeeds(&finish(with_bucket(&bucket, &node.url, &["backup", IN_BUCKET]), ""));
+}
+
+#[test]
 fn an_emptied_node_is_refused_also_if_the_newest_backup_cannot_be_read() {
     let (node, folder) = filled_node(1_000);
     let (backups, empty) = (folder.path().join("backups"), Start::on(&folder.path().join("empty")).start().unwrap());

@@ -32,6 +32,7 @@ impl<'a> Lease<'a> {
         let lease = Self { storage, name: format!("{:016x}", random()) };
         let until = Instant::now() + Duration::from_secs(EXPIRY_S.into()) + HEARTBEAT;
         loop {
+            let begun = Instant::now();
             if lease.is_alone().await? {
                 return Ok(Some(lease));
             }
@@ -39,8 +40,9 @@ impl<'a> Lease<'a> {
             if Instant::now() > until {
                 return Ok(None);
             }
-            // Two runs that have seen each other must not come back at the same moment.
-            sleep(Duration::from_millis(200 + random() % 1_000)).await;
+            // Two runs that have seen each other must not meet again, also if the bucket is so slow that each look takes seconds.
+            let step = Duration::from_millis(50).max(begun.elapsed() / 2);
+            sleep(step * u32::try_from(4 + random() % 20)?).await;
         }
     }
 
