@@ -99,8 +99,10 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
     let reason = goal.obstacle(&answer);
     let is_red = arguments.fail_on_red && goal.is_red(&answer);
     let detail = format!("{of} is not {goal}: {reason}");
+    // A release that has the change can still be deployed, although its branch has reverted it since.
+    let is_deployable = matches!(goal, Goal::Running(_)) && Goal::Released.is_reached(&answer);
     match goal {
-        _ if goal::is_withdrawn(&answer) => Err(Failure::Withdrawn { detail }),
+        _ if goal::is_withdrawn(&answer) && !is_deployable => Err(Failure::Withdrawn { detail }),
         _ if is_red => Err(Failure::Red { detail }),
         // Its first deployment may be on the way.
         Goal::Running(name) if goal.steps(&answer).next().is_none() && is_unknown(client, name).await => {

@@ -99,7 +99,7 @@ impl Matches {
         Ok(())
     }
 
-    /// A number without a name means each repository that has merged it.
+    /// A number without a name means each repository that has merged it, or for which it was reported.
     async fn add_merges_of(
         &mut self,
         lookup: &Lookup<'_>,
@@ -108,11 +108,14 @@ impl Matches {
     ) -> Result<(), LedgerError> {
         for followed in lookup.followed() {
             let Some(repository) = followed.name.clone() else { continue };
-            let id = PullRequestId::named(PullRequestName { repository, number }, is_merge_request);
+            let name = PullRequestName { repository, number };
+            let is_reported = !lookup.urls_of(&name)?.is_empty();
+            let id = PullRequestId::named(name, is_merge_request);
             let history = lookup.view(followed).await?.history;
-            match number_of(&id).and_then(|number| history.merge_of(number)) {
-                Some(_) => self.add_pull_request(id),
-                None => lookup.miss([followed]),
+            if is_reported || number_of(&id).and_then(|number| history.merge_of(number)).is_some() {
+                self.add_pull_request(id);
+            } else {
+                lookup.miss([followed]);
             }
         }
         Ok(())

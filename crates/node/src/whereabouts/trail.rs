@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_wire::http::v1::{Evidence, EvidenceKind, WhereStep};
+use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::change::{Change, number_of};
 use super::lookup::Lookup;
@@ -59,7 +59,13 @@ impl<'a> Trail<'a> {
     /// Gives a step the evidence and the doubt of a finding, in its fields and in its message.
     pub(super) fn explain(&self, step: &mut WhereStep, finding: Finding) {
         step.evidence = self.evidence(finding);
-        if let Some(evidence) = &step.evidence {
+        let is_named_already = |evidence: &Evidence| {
+            step.kind() == StepKind::Merged
+                && evidence.kind() == EvidenceKind::Revert
+                && evidence.pull_request.is_none()
+                && step.commit.as_ref() == Some(&evidence.commit)
+        };
+        if let Some(evidence) = step.evidence.as_ref().filter(|evidence| !is_named_already(evidence)) {
             step.message = format!("{}, {}", step.message, evidence.message);
         }
         self.add_doubt(step, finding);
