@@ -160,7 +160,8 @@ pub(crate) async fn list(
     let layout = Layout::Table(["environment", "package", "commit", "since", "by"], |one: &Environment| {
         let Deployment { package_name, deployed_at, deployed_by, .. } = &one.current;
         let package = or_nothing(package_name.as_ref());
-        [one.name.clone(), package, short_commit(&one.current), to_the_second(deployed_at), deployed_by.clone()]
+        let name = if one.current.pending { format!("{} (pending)", one.name) } else { one.name.clone() };
+        [name, package, short_commit(&one.current), to_the_second(deployed_at), deployed_by.clone()]
     });
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }

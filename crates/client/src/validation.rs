@@ -70,7 +70,7 @@ impl Client {
     /// `not-found`, `other-runner`, or the retries are exhausted.
     pub async fn report_verdict(&self, queue: &str, report: &VerdictReport) -> Result<ValidationWhy, Error> {
         let call =
-            self.write(Method::POST, &(queue_path(queue)? + "/reports"), report, VersionPrecondition::NotReplaced);
+            self.write(Method::POST, &(queue_path(queue)? + "/requests"), report, VersionPrecondition::NotReplaced);
         self.call_json(&Call { takes: SLOW_WRITE_TIME, ..call }).await
     }
 

@@ -1,7 +1,7 @@
 //! Queues that take the verdicts of a team's own CI.
 
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::trunk::Trunk;
+use plimsoll_tests::trunk::{Trunk, send};
 use serde_json::json;
 
 use super::repositories::until_step;
@@ -37,7 +37,9 @@ fn a_queue_takes_reports_only_for_its_branch_and_only_once_its_runner_is_externa
     let mut trunk = Trunk::start(1, "poll_s = 0");
     let commit = trunk.commit("One");
     trunk.ingest();
-    let report = |trunk: &Trunk, commit: &str| trunk.post("/reports", &json!({"commit": commit, "colour": "green"}));
+    let report = |trunk: &Trunk, commit: &str| {
+        send(trunk.node(), "POST", "/validation/queues/web/main/requests", &json!({"commit": commit, "colour": "green"}))
+    };
     assert_eq!(report(&trunk, &commit).problem(), "other-runner");
 
     trunk.kill_node(0);

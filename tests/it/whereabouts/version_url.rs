@@ -42,10 +42,13 @@ fn a_version_counts_after_three_equal_answers_and_the_status_says_why_a_url_fail
             team.succeeds(&["status", "--output", "text"]).answers.contains(cause)
         });
     };
+    fails_with(200, r#"{"version": "1.0.0", "commit": "deadbeef12"}"#.to_owned(), "an unknown commit");
     fails_with(302, new.clone(), "answers 302");
 
-    let (of_old, of_new) =
-        (r#"{"version": "1.0.0", "built": 1776000000}"#.to_owned(), format!("<!-- commit {new:.8} -->"));
+    let (of_old, of_new) = (
+        r#"{"version": "1.0.0", "built": 1776000000}"#.to_owned(),
+        format!("<script src='a.js?v=1.0.0'><!-- commit {new:.8} -->"),
+    );
     for body in [&of_new, &of_new, &of_old, &of_old, &of_old, &of_new, &of_new, &of_new, &of_new] {
         service.send((200, body.clone())).unwrap();
     }

@@ -157,15 +157,26 @@ impl Deploying<'_> {
         if !self.may_wait {
             return self.writing.submit(timed).await.map(Submitted::Recorded);
         }
+        let waiting = self.app.backlog.of(tenant);
+        let command = ledger::Command {
+            tenant: tenant.clone(),
+            actor: actor.clone(),
+            id: id.clone(),
+            body: timed.clone().into(),
+        };
         // During an upgrade, a report that need not wait goes in the form that all members know.
-        let at_once = if claimed.is_none() && !ledger.members_speak(HAS_REPORTS) { untimed } else { timed.clone() };
+        let is_upgrading = claimed.is_none() && !ledger.members_speak(HAS_REPORTS);
         // A retry must not give a report in the backlog a later time.
-        let is_kept = self.app.backlog.of(tenant).iter().any(|kept| kept.id == *id);
-        if !is_kept && let Some(by) = with_quorum(ledger, self.writing.try_to_submit(at_once)).await? {
+        if waiting.iter().all(|kept| kept.id != *id)
+            && let Some(by) =
+                with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed })).await?
+        {
+            // In that form, a rollback looks like a repeat while the deployment before it is in the backlog.
+            if is_upgrading && self.environments()?.is_pending(&self.name)? {
+                self.app.backlog.keep(ledger, ledger::Command { id: id.next(), ..command }, Sender::Job).await?;
+            }
             return Ok(Submitted::Recorded(by));
         }
-        let command =
-            ledger::Command { tenant: tenant.clone(), actor: actor.clone(), id: id.clone(), body: timed.into() };
         Ok(self.app.backlog.keep(ledger, command, Sender::Job).await?)
     }
 

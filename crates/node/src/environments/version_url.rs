@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, StatusCode, header};
@@ -28,6 +29,9 @@ use crate::repositories::followed::Followed;
 /// A rollout serves two versions in turn, so a version counts only after this many equal answers in a row.
 const EQUAL_ANSWERS: usize = 3;
 
+/// For this long after a job's report, the version before it is taken for a rollout that has not ended, and not for a rollback.
+const ROLLOUT_TIME: Duration = Duration::from_secs(5 * 60);
+
 /// Enough for a home page that has the commit in a comment.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
@@ -51,7 +55,9 @@ enum PollError {
     NoField(String),
     #[error("its repository is not followed: add it to [[repositories]]")]
     NotFollowed,
-    #[error("the answer names no commit or tag that this node knows")]
+    #[error(
+        "the answer names no commit or tag that this node knows, or an unknown commit beside it: see version_field"
+    )]
     NoVersion,
     #[error("the answer names several commits or tags: choose one with version_field, or set repository")]
     SeveralVersions,
@@ -121,11 +127,15 @@ impl VersionPoller {
     /// Records only a change. After another report, the service has to show its version anew.
     async fn record(&self, version: Subject, since: UnixNanos) -> Result<(), PollError> {
         let EnvironmentSettings { tenant, name, .. } = &self.settings;
-        let newest = Timeline::of(&self.ledger.ledger().tenant(tenant), name)?.reports.pop();
-        if let Some(newest) = newest.as_ref().filter(|newest| !newest.source().is_forge())
-            && (newest.deployed_at >= since || self.is_same_commit(&newest.subject, &version))
-        {
-            return Ok(());
+        let mut reports = Timeline::of(&self.ledger.ledger().tenant(tenant), name)?.reports;
+        let newest = reports.pop();
+        if let Some(newest) = newest.as_ref().filter(|newest| !newest.source().is_forge()) {
+            let replaced = reports.iter().rfind(|earlier| !earlier.is_same(newest));
+            let is_rolling_out = newest.source() == Source::Job && since.since(newest.deployed_at) < ROLLOUT_TIME;
+            let mut expected = [newest].into_iter().chain(replaced.filter(|_| is_rolling_out));
+            if newest.deployed_at >= since || expected.any(|one| self.is_same_commit(&one.subject, &version)) {
+                return Ok(());
+            }
         }
         let url = newest.and_then(|newest| newest.url);
         let deploy = Command::Deploy {
@@ -166,11 +176,25 @@ fn field_of(body: &str, path: &str) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
-/// The one commit that the words of a text name. Among other words, only a tag with a version counts: any page may say `latest`.
-fn version_in(text: &str, candidates: &[Arc<Followed>]) -> Result<Subject, PollError> {
+/// The tags that a text may name. Among other words only versions count, and none in HTML, which also has those of its libraries.
+fn tags_in(text: &str) -> BTreeSet<String> {
+    let text = text.trim_start_matches('\u{feff}').trim();
     let words = text.split(|letter: char| !letter.is_alphanumeric() && !"._-+/@".contains(letter));
-    let words = words.map(|word| word.trim_end_matches('.')).filter(|word| has_version(word) || *word == text.trim());
-    let tags: BTreeSet<String> = words.flat_map(tags_for).collect();
+    let is_tag = |word: &&str| *word == text || (has_version(word) && !text.starts_with('<'));
+    words.map(|word| word.trim_end_matches('.')).filter(is_tag).flat_map(tags_for).collect()
+}
+
+/// The one commit that a text names.
+fn version_in(text: &str, candidates: &[Arc<Followed>]) -> Result<Subject, PollError> {
+    let mut tags = tags_in(text);
+    // Beside a commit that is not fetched yet, a version is likely that of the release before it.
+    let is_unknown = |digits: String| {
+        !digits.bytes().all(|byte| byte.is_ascii_digit())
+            && candidates.iter().all(|one| one.history().find(&digits).is_none())
+    };
+    if commit_digits_in(text).any(is_unknown) {
+        tags.clear();
+    }
     let mut named = BTreeSet::new();
     for followed in candidates {
         let history = followed.history();

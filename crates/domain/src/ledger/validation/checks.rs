@@ -57,11 +57,13 @@ impl Checks {
         self
     }
 
-    /// The result whose colour is the verdict: a red check, or the last one once all are green. A job's verdict counts if it is newer.
+    /// The result whose colour is the verdict: a red check, or the last one once all are green. A job's verdict overrides the checks,
+    /// unless one of them fails after it.
     pub fn decisive(&self) -> Option<&CheckResult> {
         let (whole, checks): (Vec<_>, Vec<_>) = self.results.iter().partition(|result| result.is_whole_verdict());
         let of_checks = checks.into_iter().max_by_key(|result| (result.colour == Colour::Red, result.order()));
-        let of_checks = of_checks.filter(|result| result.colour == Colour::Red || self.missing().next().is_none());
+        let may_be_green = whole.is_empty() && self.missing().next().is_none();
+        let of_checks = of_checks.filter(|result| result.colour == Colour::Red || may_be_green);
         of_checks.into_iter().chain(whole).max_by_key(|result| result.order())
     }
 

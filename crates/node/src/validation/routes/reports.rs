@@ -29,7 +29,7 @@ use crate::validation::views;
 /// turn red. Each change of the verdict is a new request.
 #[utoipa::path(
     post,
-    path = "/validation/queues/{queue}/reports",
+    path = "/validation/queues/{queue}/requests",
     params(
         QueuePath,
         ("Idempotency-Key" = Option<String>, Header, min_length = 1, max_length = 128,
@@ -72,7 +72,7 @@ pub(super) async fn post_report(
     let result = CheckResult { check: Label::default(), colour, at, id: 0, link };
     let required = queue.settings.checks.clone();
     writing.submit(queue.command(Action::Report { commit: commit.clone(), result, required })).await?;
-    let queue_path = head.uri.path().strip_suffix("/reports").unwrap_or_default();
+    let queue_path = head.uri.path().strip_suffix("/requests").unwrap_or_default();
     Ok(json(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?))
 }
 

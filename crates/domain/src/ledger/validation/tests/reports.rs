@@ -37,6 +37,17 @@ fn a_commit_is_green_only_when_all_checks_have_passed_and_why_names_the_missing_
 }
 
 #[test]
+fn the_verdict_of_a_job_overrides_the_checks_unless_one_fails_after_it() {
+    let mut trunk = Trunk::external("A");
+    for (at, (check, colour, verdict)) in
+        (1..).zip([("", Red, Red), ("build", Green, Red), ("", Green, Green), ("build", Red, Red), ("", Green, Green)])
+    {
+        trunk.report_to(&["build"], ('A', check, colour, at));
+        assert_eq!(trunk.colour('A'), Some(verdict), "at {at}");
+    }
+}
+
+#[test]
 fn only_a_changed_verdict_is_a_new_request() {
     let mut trunk = Trunk::external("A");
     for (colour, at) in [(Green, 1), (Green, 3), (Red, 2), (Red, 4), (Red, 4)] {
