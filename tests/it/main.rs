@@ -15,6 +15,7 @@ mod damage;
 mod deletion;
 mod deploy;
 mod folders;
+mod forges;
 mod format;
 mod fuzz;
 mod golden;

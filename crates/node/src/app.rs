@@ -24,6 +24,7 @@ use crate::directives::comparison_cache::ComparisonCache;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::environments::view::Environments;
 use crate::forges::github::GithubOptions;
+use crate::forges::options::WebhookSecrets;
 use crate::http::access::{Access, Caller, Scope};
 use crate::http::body_memory::BodyMemory;
 use crate::http::concurrency_limits::ConcurrencyLimits;
@@ -69,6 +70,7 @@ pub(crate) struct Inner {
     pub(crate) access: Access,
     pub(crate) rate_limits: RateLimits,
     pub(crate) github: GithubOptions,
+    pub(crate) forge_secrets: WebhookSecrets,
     pub(crate) packages: PackageOptions,
     pub(crate) queues: Queues,
     pub(crate) repositories: Repositories,
@@ -235,6 +237,7 @@ mod fixture {
                 access: Access::new(vec![token], None),
                 rate_limits: RateLimits::new(None),
                 github: GithubOptions::default(),
+                forge_secrets: WebhookSecrets::default(),
                 packages: PackageOptions::default(),
                 queues: Queues::default(),
                 repositories: Repositories::default(),

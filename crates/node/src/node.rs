@@ -28,7 +28,7 @@ use crate::reports::backlog::Backlog;
 use crate::reports::sources::Sources;
 use crate::routes;
 use crate::tasks::background::{
-    Background, start_github, start_indexes, start_packages, start_reports, start_repositories, start_validation,
+    Background, start_forges, start_indexes, start_packages, start_reports, start_repositories, start_validation,
     watch_disk,
 };
 use crate::tasks::connections::ServerTask;
@@ -95,6 +95,7 @@ impl Node {
             access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
             rate_limits: RateLimits::new(options.rate),
             github: options.github,
+            forge_secrets: validation.forge_secrets.clone(),
             packages: options.packages,
             repositories: start_repositories(&mut background, &validation, &queues, &platform.wall_clock),
             queues,
@@ -111,7 +112,7 @@ impl Node {
             requests: RequestState::default(),
         });
         start_reports(&mut background, &app, platform.github.as_ref());
-        start_github(&mut background, &app, identity.node, (platform.github, &platform.wall_clock));
+        start_forges(&mut background, &app, identity.node, platform.github);
         let api = routes::api(router, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
@@ -242,7 +243,8 @@ mod tests {
 
     use super::*;
     use crate::config::CorsOrigins;
-    use crate::forges::github::{GithubOptions, Secret, secrets, signature};
+    use crate::forges::github::{GithubOptions, Secret, secrets};
+    use crate::forges::signature;
     use crate::packages::PackageOptions;
     use crate::platform::fixture::{Handed, in_memory};
 

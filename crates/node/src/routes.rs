@@ -35,6 +35,8 @@ pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
         .merge(whereabouts::routes::router())
         .merge(repositories::routes::router())
         .merge(forges::github::routes::router())
+        .merge(forges::gitlab::routes::router())
+        .merge(forges::gitea::routes::router())
         .merge(tagged("backup", backup::routes::router()))
         .merge(cluster::routes::router())
         .merge(probes::router())

@@ -63,6 +63,7 @@ pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     let mut tests = END_TO_END.command_with_own_mounts(depth);
     tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
     tests.env("PLIMSOLL_TEST_CLOCK_LIBRARY", tools::built("libplimsoll_test_clock.so"));
+    tests.envs(tools::gitea().map(|program| ("PLIMSOLL_TEST_GITEA", program)));
     if env::var_os("RUST_TEST_THREADS").is_none() {
         let cores = thread::available_parallelism().map_or(1, NonZero::get);
         tests.env("RUST_TEST_THREADS", cores.max(TEST_THREADS_MIN).to_string());

@@ -11,6 +11,9 @@ use crate::{Trouble, cargo, root, run, succeeds};
 /// The version of cargo-deny the checks are written for.
 const CARGO_DENY: &str = "0.19.0";
 
+/// The version of Gitea the tests are written for.
+const GITEA: &str = "gitea=1.25";
+
 /// The version of schemathesis the checks are written for.
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
@@ -133,6 +136,14 @@ pub fn path_with_helm() -> Result<OsString, Trouble> {
             .map_err(|_| Trouble::NotRun("helm is not there, and micromamba cannot install it".into()))?;
     }
     Ok(path)
+}
+
+/// The program `gitea` of conda-forge; `None` where it cannot be installed.
+#[must_use]
+pub fn gitea() -> Option<PathBuf> {
+    let prefix = folder().join("gitea");
+    let program = prefix.join("bin/gitea");
+    (program.exists() || from_conda_forge(GITEA, &prefix).is_ok()).then_some(program)
 }
 
 /// Makes sure the programs of Debian packages are there, installing the packages where this process may.

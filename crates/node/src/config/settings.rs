@@ -7,7 +7,7 @@ mod process;
 mod storage;
 
 use super::setting::Setting;
-use crate::forges::github;
+use crate::forges::{self, github};
 use crate::{cluster, packages, repositories};
 
 /// Settings about one subject.
@@ -29,6 +29,7 @@ pub const SETTING_GROUPS: &[SettingGroup] = &[
     SettingGroup { heading: "Packages", settings: packages::settings::SETTINGS },
     SettingGroup { heading: "Repositories", settings: repositories::settings::SETTINGS },
     SettingGroup { heading: "GitHub", settings: github::settings::SETTINGS },
+    SettingGroup { heading: "GitLab and Gitea", settings: forges::settings::SETTINGS },
     SettingGroup { heading: "Limits and quotas", settings: limits::SETTINGS },
     SettingGroup { heading: "Shutdown and log", settings: process::SETTINGS },
 ];

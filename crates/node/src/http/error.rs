@@ -21,7 +21,6 @@ impl ApiError {
         Self { problem: Box::new(Problem::new(kind, detail)), headers: Vec::new() }
     }
 
-    #[cfg(test)]
     pub(crate) fn kind(&self) -> Kind {
         self.problem.known_kind().expect("an error is of a known kind")
     }

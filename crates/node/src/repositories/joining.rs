@@ -100,13 +100,14 @@ impl Entry {
         self.locations.iter().any(|own| own == location)
     }
 
-    /// The first upstream wins, patterns add up, and the shortest poll counts.
+    /// The first upstream and the first forge win, patterns add up, and the shortest poll counts.
     fn absorb(&mut self, setup: &RepositorySetup) {
         let (own, other) = (&mut self.settings, &setup.settings);
         add_new(&mut own.branches, &other.branches);
         add_new(&mut own.tags, &other.tags);
         own.shows_default_branch |= other.shows_default_branch;
         own.poll = own.poll.into_iter().chain(other.poll).min();
+        own.forge = own.forge.take().or_else(|| other.forge.clone());
         self.locations.extend(location_of(setup).map(str::to_owned));
         if self.upstream.is_none() {
             self.upstream.clone_from(&setup.upstream);

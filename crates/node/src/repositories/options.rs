@@ -21,6 +21,6 @@ pub(crate) struct GitOptions {
 }
 
 /// Whether git takes a location as a path on this machine. A colon before the first slash makes it a URL, or `host:path`.
-pub(super) fn is_path(location: &str) -> bool {
+pub(crate) fn is_path(location: &str) -> bool {
     location.starts_with("file://") || location.split_once(':').is_none_or(|(before, _)| before.contains('/'))
 }

@@ -10,6 +10,7 @@ use plimsoll_scm::{GitUpstream, Upstream, clone_at};
 
 use super::options::{GitOptions, RepositoryOptions, is_path};
 use super::setup::{RepositorySettings, RepositorySetup};
+use crate::forges;
 use crate::validation::ValidationOptions;
 use crate::validation::options::QueueOptions;
 
@@ -52,6 +53,7 @@ fn of_queue(QueueOptions { settings: queue, git, .. }: &QueueOptions) -> Reposit
         name: queue.repository.clone(),
         shows_default_branch: false,
         poll: queue.poll,
+        forge: forges::table::of_queue(queue, git),
         ..RepositorySettings::new(queue.tenant.clone())
     };
     RepositoryOptions { settings, git: git.clone() }

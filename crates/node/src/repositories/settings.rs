@@ -10,12 +10,25 @@ use super::setup::RepositorySettings;
 use crate::config::fields::{Fields, each, tables};
 use crate::config::rules::path;
 use crate::config::setting::{REPOSITORY, Setting};
+use crate::forges;
 use crate::validation::settings::{DAY_S, git_names};
 
 /// The key of the tables.
 pub(crate) const KEY: &str = "repositories";
 
-const KEYS: &[&str] = &["git", "name", "branches", "tags", "tenant", "git_token_file", "poll_s"];
+const KEYS: &[&str] = &[
+    "git",
+    "name",
+    "branches",
+    "tags",
+    "tenant",
+    "git_token_file",
+    "poll_s",
+    "forge",
+    "forge_api",
+    "forge_token_file",
+    "deployments",
+];
 
 /// Each repository has a task, a mirror and a graph at every node.
 const REPOSITORIES_MAX: usize = 1_000;
@@ -82,7 +95,8 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryO
         poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
         ..defaults
     };
-    Ok(RepositoryOptions { settings, git })
+    let forge = forges::table::of_repository(&fields, &settings, &git)?;
+    Ok(RepositoryOptions { settings: RepositorySettings { forge, ..settings }, git })
 }
 
 fn patterns(list: &Value, example: &str) -> Result<Vec<String>, String> {

@@ -6,6 +6,8 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_scm::Upstream;
 
+use crate::forges::options::ForgeOptions;
+
 /// A repository, and where its history comes from. Setups of one tenant and name are joined.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -40,6 +42,8 @@ pub struct RepositorySettings {
     pub tags: Vec<String>,
     /// The interval of the poller; `None` turns it off.
     pub poll: Option<Duration>,
+    /// The connection to its forge, if the configuration asks for one.
+    pub(crate) forge: Option<ForgeOptions>,
 }
 
 impl RepositorySettings {
@@ -53,6 +57,7 @@ impl RepositorySettings {
             shows_default_branch: true,
             tags: Vec::new(),
             poll: Some(Duration::from_secs(30)),
+            forge: None,
         }
     }
 }

@@ -22,9 +22,10 @@ use tokio::time::sleep;
 
 use crate::app::App;
 use crate::environments::version_url::VersionPoller;
-use crate::forges::github::api::Api;
+use crate::forges;
+use crate::forges::client::api::Api;
+use crate::forges::client::rate_limited::RateLimitedClient;
 use crate::forges::github::poller::Poller;
-use crate::forges::github::rate_limited_client::RateLimitedClient;
 use crate::forges::github::records::LocalLedger;
 use crate::http::remote_server::Dialer;
 use crate::packages::PackageOptions;
@@ -95,30 +96,32 @@ pub(crate) fn start_packages(
     Some(blobs)
 }
 
-/// Starts a poller for each tenant with a GitHub token, if there are a ledger and a connector.
-pub(crate) fn start_github(
+/// Starts the pollers of connected repositories, and one for each tenant with a GitHub token, if there are a ledger and a connector.
+pub(crate) fn start_forges(
     background: &mut Background,
     app: &App,
     node: NodeId,
-    (connector, wall_clock): (Option<Arc<dyn Connector>>, &WallClock),
+    connector: Option<Arc<dyn Connector>>,
 ) {
+    forges::webhook::register(app);
+    let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
+    let warn = |error: &String| tracing::warn!(%error, "forges cannot be polled over HTTPS: the system has no usable certificate authorities");
+    let https = LazyCell::new(|| Https::of_the_system().inspect_err(warn).ok());
+    let dialer = || Dialer { connector: Arc::clone(&connector), https: https.clone() };
+    for poller in forges::poller::pollers(app, ledger, dialer) {
+        background.spawn(poller.run());
+    }
     let options = &app.github;
-    let (Some(ledger), Some(connector), false) = (&app.ledger, connector, options.tokens.is_empty()) else { return };
-    let https = match options.api.is_https().then(Https::of_the_system).transpose() {
-        Ok(https) => https,
-        Err(error) => {
-            tracing::error!(%error, "pull requests are not polled: the system has no usable certificate authorities");
-            return;
-        }
-    };
     for (tenant, token) in &options.tokens {
-        let api = Api::new(options.api.clone(), token, Arc::clone(&connector), https.clone());
+        let api = Api::github(options.api.clone(), token, dialer());
         let client =
-            RateLimitedClient::new(api, tenant.clone(), Arc::clone(wall_clock), Arc::clone(&app.metrics.github));
+            RateLimitedClient::new(api, tenant.clone(), Arc::clone(&app.wall_clock), Arc::clone(&app.metrics.github));
         let records = LocalLedger { ledger: ledger.clone(), node };
         let poller = Poller::new(client, records, options.poll, options.repositories_of(tenant));
         let of_queues = app.queues.of(tenant).filter_map(|queue| queue.settings.repository.as_deref());
-        background.spawn(poller.always_polling(of_queues).run());
+        let connected = app.repositories.of(tenant).iter().filter_map(|followed| followed.settings.forge.as_ref());
+        let covered = connected.filter(|forge| options.covers(tenant, forge)).map(|forge| forge.path.as_str());
+        background.spawn(poller.always_polling(of_queues.chain(covered)).run());
     }
 }
 
@@ -210,7 +213,6 @@ mod tests {
         background.spawn(async {});
         background.spawn(async { panic!("on purpose") });
         background.spawn(pending());
-        background.panicked().await;
         background.panicked().await;
         background.stop().await;
     }

@@ -8,6 +8,7 @@ use plimsoll_cluster::net::Listener;
 use super::leader::webhooks::Webhook;
 use super::setup::QueueSetup;
 use crate::environments::settings::ConfiguredEnvironments;
+use crate::forges::options::WebhookSecrets;
 use crate::repositories::RepositorySetup;
 
 /// Post-merge validation at one node. All nodes of a cluster need the same queues.
@@ -20,6 +21,7 @@ pub struct ValidationSetup {
     pub repositories: Vec<RepositorySetup>,
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
+    pub(crate) forge_secrets: WebhookSecrets,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,
 }

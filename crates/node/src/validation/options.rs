@@ -6,6 +6,7 @@ use super::leader::webhooks::WebhookOptions;
 use super::runners::github_actions::ActionsOptions;
 use super::setup::QueueSettings;
 use crate::environments::settings::ConfiguredEnvironments;
+use crate::forges::options::WebhookSecrets;
 use crate::repositories::options::{GitOptions, RepositoryOptions};
 
 /// The settings of post-merge validation.
@@ -16,6 +17,7 @@ pub struct ValidationOptions {
     pub grpc_listen: Option<SocketAddr>,
     pub(crate) queues: Vec<QueueOptions>,
     pub(crate) webhooks: Vec<WebhookOptions>,
+    pub(crate) forge_secrets: WebhookSecrets,
     /// The setting `repository`, as it was given.
     pub(crate) repository_locations: Vec<String>,
     /// `[[repositories]]`, then an entry for each of `repository_locations`.

@@ -40,14 +40,17 @@ impl ValidationSetup {
                 environments: options.environments.clone(),
                 repositories: repositories(options, None).await,
                 webhooks: Vec::new(),
+                forge_secrets: options.forge_secrets.clone(),
                 grpc: None,
             });
         }
         for (position, entry) in (1..).zip(&options.repositories) {
+            let name = entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
             if let Some(path) = &entry.git.token_file {
-                let name =
-                    entry.settings.name.as_ref().map_or_else(|| format!("{position}"), |name| format!("{name:?}"));
                 check_secret_file(format!("repository {name}: git_token_file"), path)?;
+            }
+            if let Some(path) = entry.settings.forge.as_ref().and_then(|forge| forge.token_file.as_ref()) {
+                check_secret_file(format!("repository {name}: forge_token_file"), path)?;
             }
         }
         let grpc = match options.grpc_listen {
@@ -59,6 +62,7 @@ impl ValidationSetup {
             environments: options.environments.clone(),
             repositories: repositories(options, Some(&mirrors)).await,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
+            forge_secrets: options.forge_secrets.clone(),
             grpc,
         })
     }

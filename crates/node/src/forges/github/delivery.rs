@@ -1,9 +1,8 @@
-//! The payload of a GitHub webhook, with the fields that the ledger needs.
+//! The payload of GitHub's event `pull_request`, with the fields that the ledger needs.
 
 use plimsoll_domain::ledger::directives::{NotAPullRequest, PullRequestState, PullRequestUrl, Report, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::RepositoryName;
 use serde::Deserialize;
 use thiserror::Error;
 use utoipa::ToSchema;
@@ -48,34 +47,6 @@ pub(crate) struct GithubRepository {
     /// Its id, which does not change when it is renamed.
     #[serde(default)]
     pub(crate) id: Option<u64>,
-}
-
-/// A delivery of the event `push`. Other fields are ignored.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct GithubPush {
-    #[serde(rename = "ref")]
-    reference: String,
-    deleted: bool,
-    repository: PushedRepository,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct PushedRepository {
-    full_name: String,
-}
-
-impl GithubPush {
-    /// The name of its repository, if it has one.
-    pub(crate) fn repository(&self) -> Option<RepositoryName> {
-        Some(RepositoryName::new(&self.repository.full_name)).filter(|name| !name.as_str().is_empty())
-    }
-
-    /// Whether it has given this ref of this repository a new head.
-    pub(crate) fn moves(&self, repository: &str, reference: &str) -> bool {
-        !self.deleted && self.reference == reference && self.repository.full_name.eq_ignore_ascii_case(repository)
-    }
 }
 
 /// A field of a delivery breaks its rule.

@@ -9,17 +9,14 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use tokio::time::{Instant, sleep_until};
 
-use super::rate_limited_client::{PollError, RateLimitedClient};
 use super::records::Records;
 use super::repository::{ListedRepositories, Repository, by_repository};
 use super::repository_poll::{Reporter, RepositoryPoll};
+use crate::forges::client::rate_limit::backoff;
+use crate::forges::client::rate_limited::{PollError, RateLimitedClient};
 
 /// How often a node looks whether it leads, and whether the ledger takes reports again.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-
-/// The first and the longest back-off when GitHub fails or does not respond.
-const RETRY_MIN: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(600);
 
 /// How long a repository is asked for after its last open pull request.
 const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
@@ -205,22 +202,5 @@ impl Schedule {
                 (self.next, token.paused_until) = (now, now + backoff(token.failures));
             }
         }
-    }
-}
-
-/// Twice as long after each failure.
-fn backoff(failures: u32) -> Duration {
-    RETRY_MIN.saturating_mul(1 << failures.saturating_sub(1).min(16)).min(RETRY_MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pauses_grow_from_five_seconds_to_ten_minutes() {
-        let pauses: Vec<u64> = (1..=9).map(|failures| backoff(failures).as_secs()).collect();
-        assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 600, 600]);
-        assert_eq!(backoff(u32::MAX), RETRY_MAX);
     }
 }

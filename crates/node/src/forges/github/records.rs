@@ -1,11 +1,14 @@
 //! The poller's interface to the ledger.
 
-use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::ledger::directives::{self, News, PullRequest, PullRequestUrl, Report};
+use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId};
 use plimsoll_store::ledger::LedgerError;
+
+use crate::forges::forge::Forge;
+use crate::forges::recorder::Recorder;
+use crate::reports::backlog::KeepError;
 
 /// Pull requests are read in pages of this many, and others have their turn after each: some milliseconds.
 const PAGE: usize = 1_000;
@@ -74,69 +77,25 @@ impl Records for LocalLedger {
     async fn report(&self, tenant: &TenantId, report: Report, news: News) -> Result<(), NotTaken> {
         // Each report has an id of its own: a client may have reported another state since the last one.
         let id = self.ledger.draw_command_id();
-        record(&self.ledger, tenant, id, report, news).await.map_err(|error| not_taken(tenant, &error))
+        Recorder::new(&self.ledger, tenant, Forge::Github)
+            .state(id, report, news)
+            .await
+            .map_err(|error| not_taken(tenant, &error))
     }
 
     async fn report_merge(&self, tenant: &TenantId, url: PullRequestUrl, commit: CommitId) -> Result<(), NotTaken> {
-        record_merge(&self.ledger, tenant, url, commit).await.map_err(|error| not_taken(tenant, &error))
+        Recorder::new(&self.ledger, tenant, Forge::Github)
+            .merge(url, commit)
+            .await
+            .map_err(|error| not_taken(tenant, &error))
     }
 }
 
-fn not_taken(tenant: &TenantId, error: &SubmitError) -> NotTaken {
+fn not_taken(tenant: &TenantId, error: &KeepError) -> NotTaken {
     tracing::debug!(%tenant, %error, "cannot store the state of a pull request now");
     NotTaken
 }
 
 fn unreadable(error: &LedgerError) {
     tracing::error!(%error, "cannot read the pull requests in the ledger");
-}
-
-/// Records a report of GitHub in the ledger. While a member of the cluster runs an older version, only a new state is recorded, and only for a
-/// pull request that a directive has named.
-pub(crate) async fn record(
-    ledger: &Consensus,
-    tenant: &TenantId,
-    id: CommandId,
-    report: Report,
-    news: News,
-) -> Result<(), SubmitError> {
-    let command = |body| command(tenant, id.clone(), body);
-    let (url, state) = (report.url.clone(), report.state);
-    let recorded = match ledger.submit(command(directives::Command::RecordPullRequest(report))).await {
-        Err(SubmitError::UpgradeNeeded) if news == News::State => {
-            ledger.submit(command(directives::Command::ReportPullRequest { url, state })).await
-        }
-        Err(SubmitError::UpgradeNeeded) => return Ok(()),
-        recorded => recorded,
-    };
-    match recorded {
-        // It was merged meanwhile, say.
-        Ok(_) | Err(SubmitError::Refused(_)) => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Records the commit that has merged a pull request. While a member of the cluster runs an older version, it is dropped.
-pub(crate) async fn record_merge(
-    ledger: &Consensus,
-    tenant: &TenantId,
-    url: PullRequestUrl,
-    commit: CommitId,
-) -> Result<(), SubmitError> {
-    // The poller sees each merge many times.
-    if ledger.ledger().merge_commit(tenant, &url).is_ok_and(|known| known.is_some_and(|known| known.commit == commit)) {
-        return Ok(());
-    }
-    match ledger
-        .submit(command(tenant, ledger.draw_command_id(), directives::Command::RecordMerge { url, commit }))
-        .await
-    {
-        Ok(_) | Err(SubmitError::UpgradeNeeded) => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-fn command(tenant: &TenantId, id: CommandId, body: directives::Command) -> Command {
-    let actor = Actor::parse("github").expect("it has no control characters");
-    Command { tenant: tenant.clone(), actor, id, body: CommandBody::Directives(body) }
 }

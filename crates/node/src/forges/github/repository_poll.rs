@@ -10,20 +10,16 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use http::{HeaderValue, header};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{News, PullRequestState, PullRequestUrl, Report, RepositoryId};
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::directives::{News, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::timestamp::UnixNanos;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::link_header;
-use super::rate_limited_client::{Found, PollError, RateLimitedClient};
+use super::pulls::{CHANGES, Listed};
 use super::records::{NotTaken, Records};
 use super::repository::Repository;
+use crate::forges::client::link_header;
+use crate::forges::client::rate_limited::{Found, PollError, RateLimitedClient};
 use crate::http::remote_server::Answer;
-
-/// The list of changes.
-const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";
 
 /// Pull requests that have not changed for this long are fetched one by one.
 const LISTED_FOR: Duration = Duration::from_secs(30 * 86_400);
@@ -42,52 +38,12 @@ pub(super) struct Reporter<'a, Store> {
     pub(super) web: &'a str,
 }
 
-/// A pull request, as lists and single answers have it.
-#[derive(Debug, Deserialize)]
-struct Listed {
-    number: u64,
-    state: String,
-    merged_at: Option<String>,
-    /// Before the merge, this is a test merge.
-    #[serde(default)]
-    merge_commit_sha: Option<String>,
-    updated_at: String,
-    #[serde(default)]
-    base: Option<Base>,
-}
-
-/// Where a pull request is to be merged.
-#[derive(Debug, Deserialize)]
-struct Base {
-    repo: Option<ListedRepository>,
-}
-
-#[derive(Debug, Deserialize)]
-struct ListedRepository {
-    id: u64,
-}
-
-impl Listed {
-    fn state(&self) -> PullRequestState {
-        match (self.state.as_str(), &self.merged_at) {
-            ("open", _) => PullRequestState::Open,
-            (_, Some(_)) => PullRequestState::Merged,
-            (_, None) => PullRequestState::Closed,
-        }
-    }
-
-    fn repository(&self) -> Option<RepositoryId> {
-        RepositoryId::parse(self.base.as_ref()?.repo.as_ref()?.id)
-    }
-}
-
 impl<Store: Records> Reporter<'_, Store> {
     /// Reports a pull request if it differs from the ledger, and the merge commit of any. Returns how its state differs.
     async fn report(&self, repository: &Repository, listed: &Listed) -> Result<News, PollError> {
         let Some(url) = repository.pull_request(self.web, listed.number) else { return Ok(News::Nothing) };
         let news = self.report_state(url.clone(), listed).await?;
-        let is_merged = listed.state() == PullRequestState::Merged && news != News::OtherRepository;
-        if let Some(Ok(commit)) = listed.merge_commit_sha.as_deref().filter(|_| is_merged).map(CommitId::parse) {
+        if let Some(commit) = listed.merge_commit().filter(|_| news != News::OtherRepository) {
             self.records.report_merge(self.tenant, url, commit).await.map_err(|NotTaken| PollError::NotTaken)?;
         }
         Ok(news)
@@ -191,9 +147,7 @@ impl RepositoryPoll {
                 self.known.clear();
                 break;
             }
-            let next = answer.headers.get(header::LINK).and_then(|links| link_header::next(links.to_str().ok()?));
-            // Behind a proxy, the address has a host that only GitHub knows. What tells one page from another is the query.
-            let Some((_, page)) = next.and_then(|next| next.split_once('?')) else { break };
+            let Some(page) = link_header::next_query(&answer.headers) else { break };
             let Some(next) = self.get(client, &format!("/pulls?{page}"), None).await? else { break };
             answer = next;
             pages += 1;

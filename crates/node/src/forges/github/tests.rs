@@ -19,12 +19,13 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 use self::github::{Github, TOKEN};
-use super::api::Api;
 use super::metrics::GithubMetrics;
 use super::poller::Poller;
-use super::rate_limited_client::RateLimitedClient;
 use super::records::{NotTaken, Records};
 use super::{ApiAddress, Secret, repositories};
+use crate::forges::client::api::Api;
+use crate::forges::client::rate_limited::RateLimitedClient;
+use crate::http::remote_server::Dialer;
 
 const AUTHORITY: &str = "127.0.0.1:9000";
 
@@ -119,7 +120,7 @@ impl Records for Ledger {
 /// Asks each minute, until the test ends.
 fn start(github: &Github, authority: &str, way: Arc<dyn Connector>, ledger: &Ledger) -> AbortHandle {
     let address = ApiAddress::parse(&format!("http://{authority}")).unwrap();
-    let api = Api::new(address, &Secret::parse(TOKEN).unwrap(), way, None);
+    let api = Api::github(address, &Secret::parse(TOKEN).unwrap(), Dialer { connector: way, https: None });
     let clock = github.clone();
     let tenant = TenantId::parse("acme").unwrap();
     let client = RateLimitedClient::new(api, tenant, Arc::new(move || clock.now()), Arc::new(GithubMetrics::default()));

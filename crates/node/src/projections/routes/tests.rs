@@ -31,6 +31,7 @@ use crate::app::{App, Inner, RequestState};
 use crate::config::CorsOrigins;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
+use crate::forges::options::WebhookSecrets;
 use crate::http::access::{Access, BearerToken};
 use crate::http::rate_limits::{Rate, RateLimits};
 use crate::metrics::Metrics;
@@ -101,6 +102,7 @@ impl Node {
             access: Access::new(tokens, None),
             rate_limits: RateLimits::new(rate),
             github: GithubOptions::default(),
+            forge_secrets: WebhookSecrets::default(),
             packages: PackageOptions::default(),
             metrics: Metrics::new(identity.node, []),
             stopping,

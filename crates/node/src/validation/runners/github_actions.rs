@@ -26,8 +26,8 @@ use serde_json::json;
 
 use self::client::{Call, Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
+use crate::forges::client::api::error_message;
 use crate::forges::github::ApiAddress;
-use crate::forges::github::api::error_message;
 use crate::http::remote_server::Dialer;
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 

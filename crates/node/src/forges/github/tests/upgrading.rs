@@ -17,7 +17,8 @@ use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::peer::{HAS_LEDGER, NEWEST};
 
 use super::url;
-use crate::forges::github::records::{record, record_merge};
+use crate::forges::forge::Forge;
+use crate::forges::recorder::Recorder;
 
 /// A cluster that is being upgraded.
 struct Members {
@@ -62,7 +63,7 @@ async fn reports_use_the_old_commands_until_all_members_are_upgraded() {
     let report = async |url: &_, state, news| {
         let updated_at = Some(UnixNanos::new(5));
         let report = Report { url: Clone::clone(url), state, updated_at, repository: None };
-        record(&ledger, &tenant, ledger.draw_command_id(), report, news).await.unwrap();
+        Recorder::new(&ledger, &tenant, Forge::Github).state(ledger.draw_command_id(), report, news).await.unwrap();
     };
     let known = |url| ledger.ledger().pull_request(&tenant, url).unwrap();
     report(&named, PullRequestState::Open, News::Seen).await;
@@ -72,7 +73,10 @@ async fn reports_use_the_old_commands_until_all_members_are_upgraded() {
     assert_eq!((seen.state, seen.since, seen.updated_at), (PullRequestState::Closed, Sequence::new(2), None));
     assert_eq!(known(&unnamed), None);
     let merge = async || {
-        record_merge(&ledger, &tenant, unnamed.clone(), CommitId::parse(&"a".repeat(40)).unwrap()).await.unwrap();
+        Recorder::new(&ledger, &tenant, Forge::Github)
+            .merge(unnamed.clone(), CommitId::parse(&"a".repeat(40)).unwrap())
+            .await
+            .unwrap();
         ledger.ledger().merge_commit(&tenant, &unnamed).unwrap()
     };
     assert_eq!(merge().await, None);

@@ -17,7 +17,8 @@ use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
 use super::server::{Handler, Reply, Server};
-use crate::forges::github::{Secret, signature};
+use crate::forges::github::Secret;
+use crate::forges::signature;
 use crate::http::remote_server::Url;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::queue_handle::QueueHandle;

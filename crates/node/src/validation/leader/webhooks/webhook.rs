@@ -16,7 +16,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::message::Message;
-use crate::forges::github::{Secret, signature};
+use crate::forges::github::Secret;
+use crate::forges::signature;
 use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use crate::validation::setup::QueueSettings;
 

@@ -9,10 +9,11 @@ use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
-use crate::forges::github::api::{Api, error_message};
-use crate::forges::github::rate_limit::RateLimit;
-use crate::forges::github::response_class::ResponseClass;
-use crate::forges::github::{ApiAddress, Secret, link_header};
+use crate::forges::client::api::{Api, error_message};
+use crate::forges::client::link_header;
+use crate::forges::client::rate_limit::RateLimit;
+use crate::forges::client::response_class::ResponseClass;
+use crate::forges::github::{ApiAddress, Secret};
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
 use crate::validation::runner::RunnerError;
 
@@ -91,20 +92,17 @@ impl Client {
         let token = Secret::read(&self.token_file)
             .map_err(|error| RunnerError::Refused(Label::new(&format!("cannot read token_file: {error}"))))?;
         session.take_if(|session| session.token != token);
-        let Session { api, limit, .. } = session.get_or_insert_with(|| {
-            let Dialer { connector, https } = self.dialer.clone();
-            Session {
-                api: Api::new(self.address.clone(), &token, connector, https),
-                token,
-                limit: RateLimit::default(),
-            }
+        let Session { api, limit, .. } = session.get_or_insert_with(|| Session {
+            api: Api::github(self.address.clone(), &token, self.dialer.clone()),
+            token,
+            limit: RateLimit::default(),
         });
         if let Some(wait) = limit.wait() {
             return Err(RunnerError::RateLimited(wait));
         }
         let answer = match call {
             Call::Get(known) => api.get(path, known).await,
-            Call::Post(body) => api.post(path, body).await,
+            Call::Post(body) => api.write(Method::POST, path, body).await,
         };
         let answer = answer.map_err(|error| unanswered(&error))?;
         match limit.observe(&answer, (self.clock)()) {

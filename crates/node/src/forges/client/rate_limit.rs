@@ -1,4 +1,4 @@
-//! Tracks the pauses that GitHub asks of one token.
+//! Tracks the pauses that a forge asks of one token, and computes those after failures.
 
 use std::time::Duration;
 
@@ -8,11 +8,15 @@ use tokio::time::Instant;
 use super::response_class::{Limit, ResponseClass, limited};
 use crate::http::remote_server::Answer;
 
-/// The longest pause after a secondary limit, where GitHub does not ask for a longer one.
+/// The longest pause after a secondary limit, where the forge does not ask for a longer one.
 const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 /// How long after a pause another secondary limit still counts as the same trouble.
 const CALM: Duration = Duration::from_secs(3_600);
+
+/// The first and the longest back-off when the forge fails or does not respond.
+const RETRY_MIN: Duration = Duration::from_secs(5);
+const RETRY_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
 pub(crate) struct RateLimit {
@@ -50,5 +54,22 @@ impl RateLimit {
         self.paused = Some((pause, now + pause));
         self.blocked_until = Some(now + pause);
         pause
+    }
+}
+
+/// Twice as long after each failure.
+pub(crate) fn backoff(failures: u32) -> Duration {
+    RETRY_MIN.saturating_mul(1 << failures.saturating_sub(1).min(16)).min(RETRY_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_grow_from_five_seconds_to_ten_minutes() {
+        let pauses: Vec<u64> = (1..=9).map(|failures| backoff(failures).as_secs()).collect();
+        assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 600, 600]);
+        assert_eq!(backoff(u32::MAX), RETRY_MAX);
     }
 }

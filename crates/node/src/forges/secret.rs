@@ -39,6 +39,11 @@ impl Secret {
         })
     }
 
+    /// The token of `user:token`, or else all of it.
+    pub(super) fn without_user(&self) -> Self {
+        self.0.split_once(':').map_or_else(|| self.clone(), |(_, token)| Self(token.into()))
+    }
+
     /// The secret itself.
     pub(crate) fn reveal(&self) -> &str {
         &self.0

@@ -1,4 +1,12 @@
-//! The header `Link` (RFC 8288), by which GitHub names the next page.
+//! The header `Link` (RFC 8288), by which a forge names the next page.
+
+use http::{HeaderMap, header};
+
+/// The query of the next page. Behind a proxy, the rest of its address has a host that only the forge knows.
+pub(crate) fn next_query(headers: &HeaderMap) -> Option<&str> {
+    let (_, query) = next(headers.get(header::LINK)?.to_str().ok()?)?.split_once('?')?;
+    Some(query)
+}
 
 /// The address that a header gives for the next page.
 pub(crate) fn next(link: &str) -> Option<&str> {

@@ -1,4 +1,4 @@
-//! Classifies the responses of GitHub's API, as GitHub documents them.
+//! Classifies the responses of a forge's API. The terms are GitHub's; GitLab uses a part of them, and Gitea has no rate limit.
 //!
 //! A request over a limit is 403 or 429. The primary limit counts requests, and `X-RateLimit-Reset` has its end. A secondary limit is about
 //! their rate. `Retry-After` may have the pause, and pauses have to grow while requests are still limited. Any other 403 is about the token:
@@ -29,17 +29,17 @@ pub(crate) enum ResponseClass {
     Moved,
     /// There is no such thing, as far as the token can see.
     Absent,
-    /// GitHub does not answer such a request, whatever the token: what was asked for is gone, or the version of the API is.
+    /// The forge does not answer such a request, whatever the token: what was asked for is gone, or the version of the API is.
     Rejected,
     /// The token is not known, or not any more.
     Refused,
     /// No request may come for that long.
     Limited(Limit),
-    /// GitHub cannot answer now.
+    /// The forge cannot answer now.
     Failed,
 }
 
-/// Which limit a request was over, and how long GitHub wants none.
+/// Which limit a request was over, and how long the forge wants none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Limit {
     /// The token has no requests left.
@@ -87,8 +87,8 @@ pub(super) struct Allowance {
 
 impl Allowance {
     pub(super) fn of(headers: &HeaderMap) -> Option<Self> {
-        let remaining = number(headers, "x-ratelimit-remaining")?;
-        Some(Self { remaining, limit: number(headers, "x-ratelimit-limit").unwrap_or(remaining) })
+        let remaining = rate_limit(headers, "remaining")?;
+        Some(Self { remaining, limit: rate_limit(headers, "limit").unwrap_or(remaining) })
     }
 }
 
@@ -101,10 +101,10 @@ pub(super) fn limited(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
 
 /// How long the token has no requests; `None` where it has some.
 fn exhausted(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
-    if number(headers, "x-ratelimit-remaining") != Some(0) {
+    if rate_limit(headers, "remaining") != Some(0) {
         return None;
     }
-    let Some(reset) = number(headers, "x-ratelimit-reset") else { return Some(DEFAULT_PAUSE) };
+    let Some(reset) = rate_limit(headers, "reset") else { return Some(DEFAULT_PAUSE) };
     // The header has whole seconds, so round up.
     let reset = reset.saturating_add(1).saturating_mul(1_000_000_000);
     Some(bounded(Duration::from_nanos(reset.saturating_sub(now.get())), RESET_MAX))
@@ -112,6 +112,11 @@ fn exhausted(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
 
 fn bounded(wait: Duration, max: Duration) -> Duration {
     wait.clamp(Duration::from_secs(1), max)
+}
+
+/// GitHub's headers begin with `X-`, and GitLab's do not.
+fn rate_limit(headers: &HeaderMap, field: &str) -> Option<u64> {
+    ["x-ratelimit", "ratelimit"].iter().find_map(|prefix| number(headers, &format!("{prefix}-{field}")))
 }
 
 fn number(headers: &HeaderMap, name: &str) -> Option<u64> {
@@ -169,6 +174,7 @@ mod tests {
             assert_eq!(class(status, &[some_left, ("retry-after", "30")], ""), secondary(30));
             assert_eq!(class(status, &[some_left, ("retry-after", "7200")], ""), secondary(7_200));
         }
+        assert_eq!(class(429, &[("ratelimit-remaining", "0"), ("ratelimit-reset", "1030")], ""), primary(31));
         assert_eq!(class(429, &[some_left], ""), secondary(60));
         let second = r#"{"message": "You have exceeded a secondary rate limit."}"#;
         assert_eq!(class(403, &[some_left], second), secondary(60));

@@ -1,0 +1,56 @@
+//! The kinds of forges, and where they have their APIs.
+
+use plimsoll_domain::whereabouts::RepositoryName;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Forge {
+    Github,
+    Gitlab,
+    Gitea,
+}
+
+impl Forge {
+    pub(super) const ALL: [Self; 3] = [Self::Github, Self::Gitlab, Self::Gitea];
+
+    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+        Self::ALL.into_iter().find(|forge| forge.name() == text).ok_or(r#"must be "github", "gitlab" or "gitea""#)
+    }
+
+    /// The public service at an origin, such as `https://github.com`.
+    pub(super) fn at(origin: &str) -> Option<Self> {
+        match origin {
+            "https://github.com" => Some(Self::Github),
+            "https://gitlab.com" => Some(Self::Gitlab),
+            _ => None,
+        }
+    }
+
+    /// Its name in settings and routes, and as the actor of events.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Github => "github",
+            Self::Gitlab => "gitlab",
+            Self::Gitea => "gitea",
+        }
+    }
+
+    /// The usual URL of the API of an installation.
+    pub(super) fn api_at(self, origin: &str) -> String {
+        match self {
+            Self::Github if origin == "https://github.com" || origin.ends_with(".ghe.com") => {
+                origin.replace("://", "://api.")
+            }
+            Self::Github => format!("{origin}/api/v3"),
+            Self::Gitlab => format!("{origin}/api/v4"),
+            Self::Gitea => format!("{origin}/api/v1"),
+        }
+    }
+
+    /// The path of a repository within the API.
+    pub(super) fn path_of(self, repository: &RepositoryName) -> String {
+        match self {
+            Self::Github | Self::Gitea => format!("/repos/{repository}"),
+            Self::Gitlab => format!("/projects/{}", repository.as_str().replace('/', "%2F")),
+        }
+    }
+}

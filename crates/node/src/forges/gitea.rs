@@ -1,0 +1,5 @@
+//! The adapter for Gitea: pull requests and commit statuses. Gitea has no deployments.
+
+pub(super) mod pulls;
+pub(crate) mod routes;
+pub(super) mod statuses;

@@ -1,0 +1,71 @@
+//! Pull requests as GitHub lists them.
+
+use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, RepositoryId};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::timestamp::UnixNanos;
+use serde::Deserialize;
+
+use crate::forges::client::rate_limited::PollError;
+use crate::forges::listing::Listing;
+use crate::forges::report::PullRequest;
+
+/// The list of changes.
+pub(super) const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";
+
+/// A pull request, as lists and single answers have it.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Listed {
+    pub(super) number: u64,
+    #[serde(default)]
+    html_url: String,
+    state: String,
+    merged_at: Option<String>,
+    /// Before the merge, this is a test merge.
+    #[serde(default)]
+    merge_commit_sha: Option<String>,
+    pub(super) updated_at: String,
+    #[serde(default)]
+    base: Option<Base>,
+}
+
+/// Where a pull request is to be merged.
+#[derive(Debug, Clone, Deserialize)]
+struct Base {
+    repo: Option<ListedRepository>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct ListedRepository {
+    id: u64,
+}
+
+impl Listed {
+    pub(super) fn state(&self) -> PullRequestState {
+        match (self.state.as_str(), &self.merged_at) {
+            ("open", _) => PullRequestState::Open,
+            (_, Some(_)) => PullRequestState::Merged,
+            (_, None) => PullRequestState::Closed,
+        }
+    }
+
+    pub(super) fn repository(&self) -> Option<RepositoryId> {
+        RepositoryId::parse(self.base.as_ref()?.repo.as_ref()?.id)
+    }
+
+    pub(super) fn merge_commit(&self) -> Option<CommitId> {
+        CommitId::parse(self.merge_commit_sha.as_deref()?).ok().filter(|_| self.state() == PullRequestState::Merged)
+    }
+
+    fn report(&self) -> Option<PullRequest> {
+        Some(PullRequest {
+            url: PullRequestUrl::parse(&self.html_url).ok()?,
+            state: self.state(),
+            updated_at: UnixNanos::from_rfc3339(&self.updated_at)?,
+            merge_commit: self.merge_commit(),
+        })
+    }
+}
+
+pub(crate) async fn list(listing: &mut Listing<'_>, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
+    listing.recent(CHANGES, Listed::report, |pull_request| pull_request.updated_at < since).await
+}

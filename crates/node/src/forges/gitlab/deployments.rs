@@ -1,0 +1,100 @@
+//! GitLab's deployments, which look different in listings and in webhooks.
+
+use std::convert::identity;
+
+use plimsoll_domain::ledger::environments::{ReportId, Source};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::timestamp::UnixNanos;
+use serde::Deserialize;
+
+use super::time;
+use crate::forges::client::rate_limited::PollError;
+use crate::forges::listing::{Listing, filter};
+use crate::forges::report::Deployment;
+
+/// GitLab wants this order together with both filters. With a fixed time, the URL and so its entity tag stay the same.
+const SUCCESSES: &str =
+    "/deployments?status=success&order_by=finished_at&finished_after=2000-01-01T00:00:00Z&sort=desc&per_page=50";
+
+pub(crate) async fn list(
+    listing: &mut Listing<'_>,
+    environment: Option<&str>,
+    since: UnixNanos,
+) -> Result<Vec<Deployment>, PollError> {
+    let path = format!("{SUCCESSES}{}", filter("environment", environment));
+    let listed = listing.until(&path, identity, |listed: &Listed| listed.finished_at() < Some(since)).await?;
+    Ok(listed.into_iter().filter_map(Listed::report).collect())
+}
+
+/// GitLab has no flag for transient environments. Review apps are in this folder by convention.
+fn counts(status: &str, environment: &str) -> bool {
+    status == "success" && !environment.starts_with("review/")
+}
+
+#[derive(Clone, Deserialize)]
+struct Listed {
+    id: u64,
+    sha: String,
+    status: String,
+    updated_at: String,
+    environment: Environment,
+    /// `None` if the deployment was made through the API.
+    deployable: Option<Job>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Environment {
+    name: String,
+    external_url: Option<String>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Job {
+    finished_at: Option<String>,
+}
+
+impl Listed {
+    fn finished_at(&self) -> Option<UnixNanos> {
+        time::parse(self.deployable.as_ref().and_then(|job| job.finished_at.as_ref()).unwrap_or(&self.updated_at))
+    }
+
+    fn report(self) -> Option<Deployment> {
+        if !counts(&self.status, &self.environment.name) {
+            return None;
+        }
+        Some(Deployment {
+            id: ReportId { source: Source::Gitlab, number: self.id },
+            at: self.finished_at()?,
+            environment: self.environment.name,
+            commit: CommitId::parse(&self.sha).ok()?,
+            url: self.environment.external_url,
+        })
+    }
+}
+
+/// Old versions of GitLab send no id and no time. Their deployments are left to the poller.
+#[derive(Deserialize)]
+pub(super) struct DeploymentEvent {
+    deployment_id: Option<u64>,
+    status: String,
+    status_changed_at: Option<String>,
+    environment: String,
+    environment_external_url: Option<String>,
+    /// The only field with the full id of the commit.
+    commit_url: Option<String>,
+}
+
+impl DeploymentEvent {
+    pub(super) fn report(self) -> Option<Deployment> {
+        if !counts(&self.status, &self.environment) {
+            return None;
+        }
+        Some(Deployment {
+            id: ReportId { source: Source::Gitlab, number: self.deployment_id? },
+            at: time::parse(&self.status_changed_at?)?,
+            environment: self.environment,
+            commit: CommitId::parse(self.commit_url?.rsplit('/').next()?).ok()?,
+            url: self.environment_external_url,
+        })
+    }
+}

@@ -1,0 +1,66 @@
+//! GitLab's pipelines. A push starts one pipeline, so a commit has one check.
+
+use std::convert::identity;
+
+use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
+use serde::Deserialize;
+
+use super::time;
+use crate::forges::client::rate_limited::PollError;
+use crate::forges::listing::Listing;
+use crate::forges::report::{Check, link};
+
+/// Its name in `checks`.
+const CHECK: &str = "pipeline";
+
+pub(crate) async fn list(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Vec<Check>, PollError> {
+    let mut listed: Vec<Pipeline> =
+        listing.all(&format!("/pipelines?sha={commit}&source=push&per_page=100"), identity).await?;
+    listed.retain(|pipeline| pipeline.colour().is_some());
+    let mut found = Vec::new();
+    for Pipeline { id, .. } in listed {
+        // The list has neither `finished_at` nor `tag`.
+        found.extend(listing.one::<Pipeline>(&format!("/pipelines/{id}")).await?.report());
+    }
+    Ok(found)
+}
+
+#[derive(Clone, Deserialize)]
+pub(super) struct Pipeline {
+    id: u64,
+    sha: String,
+    r#ref: String,
+    #[serde(default)]
+    tag: bool,
+    source: Option<String>,
+    status: String,
+    finished_at: Option<String>,
+    /// The name in listings.
+    web_url: Option<String>,
+    /// The name in webhooks.
+    url: Option<String>,
+}
+
+impl Pipeline {
+    pub(super) fn report(&self) -> Option<Check> {
+        if self.tag || self.source.as_deref() != Some("push") {
+            return None;
+        }
+        let result = CheckResult {
+            check: Label::new(CHECK),
+            colour: self.colour()?,
+            at: time::parse(self.finished_at.as_deref()?)?,
+            id: self.id,
+            link: link(self.web_url.as_deref().or(self.url.as_deref())),
+        };
+        Some(Check { commit: CommitId::parse(&self.sha).ok()?, branch: Some(self.r#ref.clone()), result })
+    }
+
+    fn colour(&self) -> Option<Colour> {
+        match self.status.as_str() {
+            "success" => Some(Colour::Green),
+            "failed" => Some(Colour::Red),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Decides which reports of a forge count, and submits those that are new to the ledger.
+
+use futures_util::future::{OptionFuture, join};
+use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::directives::{self, News, PullRequestUrl};
+use plimsoll_domain::ledger::environments::{
+    self, EnvironmentName, EnvironmentUrl, Target, Timing, TooFarAhead, counts_from,
+};
+use plimsoll_domain::ledger::packages::Subject;
+use plimsoll_domain::ledger::validation::{Action, CommitId};
+use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
+use plimsoll_store::ledger::LedgerError;
+use thiserror::Error;
+
+use super::forge::Forge;
+use super::report::{Check, Deployment, PullRequest};
+use crate::reports::backlog::{Backlog, KeepError, Sender};
+use crate::reports::fields::web_link;
+use crate::reports::is_news;
+use crate::repositories::followed::Followed;
+use crate::validation::queue_handle::QueueHandle;
+
+/// Events are shown as JSON, which has no exact numbers above this.
+const ID_MAX: u64 = (1 << 53) - 1;
+
+/// Writes to the ledger of a tenant in the name of a forge.
+pub(super) struct Recorder<'a> {
+    pub(super) ledger: &'a Consensus,
+    pub(super) tenant: &'a TenantId,
+    forge: Forge,
+    backlog: Option<&'a Backlog>,
+}
+
+/// Why a report was not recorded. Recording it again is always safe.
+#[derive(Debug, Error)]
+pub(super) enum RecordError {
+    #[error(transparent)]
+    Read(#[from] LedgerError),
+    #[error(transparent)]
+    Write(#[from] KeepError),
+    #[error("a report is from the future: compare the clocks of the forge and the node")]
+    Future(#[from] TooFarAhead),
+    #[error("<repository>/<environment> of a deployment is too long for the name of an environment")]
+    Name,
+    #[error("the id of a report must be at most {ID_MAX}")]
+    Id,
+}
+
+/// Where a check stands with a queue.
+#[derive(PartialEq, Eq)]
+pub(super) enum Relevance {
+    Counts,
+    /// It names no branch, and its commit is not on the queue's line, or not yet.
+    OffTheLine,
+    Unrelated,
+}
+
+pub(super) async fn relevance(queue: &QueueHandle, check: &Check) -> Result<Relevance, LedgerError> {
+    if !queue.settings.checks.contains(&check.result.check) {
+        return Ok(Relevance::Unrelated);
+    }
+    Ok(match &check.branch {
+        Some(branch) if *branch == queue.settings.branch => Relevance::Counts,
+        Some(_) => Relevance::Unrelated,
+        None if queue.read(|state| state.position(&check.commit)).await?.is_some() => Relevance::Counts,
+        None => Relevance::OffTheLine,
+    })
+}
+
+impl<'a> Recorder<'a> {
+    pub(super) const fn new(ledger: &'a Consensus, tenant: &'a TenantId, forge: Forge) -> Self {
+        Self { ledger, tenant, forge, backlog: None }
+    }
+
+    /// Keeps commands on disk while there is no quorum. A poller needs no backlog, as it can ask again.
+    pub(super) const fn with_backlog(self, backlog: &'a Backlog) -> Self {
+        Self { backlog: Some(backlog), ..self }
+    }
+
+    /// Records the merge commit of any pull request, and the state of one that the ledger knows.
+    pub(super) async fn pull_request(&self, reported: &PullRequest) -> Result<(), RecordError> {
+        let PullRequest { url, state, updated_at, merge_commit } = reported;
+        let report =
+            directives::Report { url: url.clone(), state: *state, updated_at: Some(*updated_at), repository: None };
+        let known = self.ledger.ledger().pull_request(self.tenant, url)?;
+        let news = known.map(|known| known.news(&report)).filter(|news| matches!(news, News::State | News::Seen));
+        let state = news.map(|news| self.state(self.ledger.draw_command_id(), report, news));
+        let merge = merge_commit.clone().map(|commit| self.merge(url.clone(), commit));
+        let (state, merge) = join(OptionFuture::from(state), OptionFuture::from(merge)).await;
+        state.transpose()?;
+        merge.transpose()?;
+        Ok(())
+    }
+
+    /// Records the state of a pull request. While a member of the cluster runs an older version, only a new state is recorded, and only
+    /// for a pull request that a directive has named.
+    pub(super) async fn state(&self, id: CommandId, report: directives::Report, news: News) -> Result<(), KeepError> {
+        let command = |body| self.command(id.clone(), CommandBody::Directives(body));
+        let older = directives::Command::ReportPullRequest { url: report.url.clone(), state: report.state };
+        match self.submit(command(directives::Command::RecordPullRequest(report))).await {
+            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) if news == News::State => {
+                self.submit(command(older)).await
+            }
+            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) => Ok(()),
+            submitted => submitted,
+        }
+    }
+
+    pub(super) async fn merge(&self, url: PullRequestUrl, commit: CommitId) -> Result<(), KeepError> {
+        self.submit_news(CommandBody::Directives(directives::Command::RecordMerge { url, commit })).await
+    }
+
+    pub(super) async fn check(&self, queue: &QueueHandle, check: &Check) -> Result<(), RecordError> {
+        if relevance(queue, check).await? == Relevance::Counts {
+            check_id(check.result.id)?;
+            // A result from the far future could never be replaced.
+            counts_from(check.result.at, self.ledger.now())?;
+            let required = queue.settings.checks.clone();
+            let action = Action::Report { commit: check.commit.clone(), result: check.result.clone(), required };
+            self.submit_news(queue.command(action)).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn deployment(&self, followed: &Followed, deployment: &Deployment) -> Result<(), RecordError> {
+        let Deployment { id, at, environment, commit, url } = deployment;
+        let counts = followed.settings.forge.as_ref().is_some_and(|options| options.counts(environment));
+        let Some(repository) = followed.name.as_ref().filter(|_| counts) else { return Ok(()) };
+        check_id(id.number)?;
+        let command = environments::Command::Deploy {
+            name: EnvironmentName::parse(format!("{repository}/{environment}")).map_err(|_| RecordError::Name)?,
+            target: Target::Commit(Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?),
+            url: url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok()),
+            expected: Expected::Unsaid,
+            timing: Some(Timing::claimed(*id, *at, self.ledger.now())?),
+        };
+        Ok(self.submit_news(command.into()).await?)
+    }
+
+    /// While a member runs an older version, the command is dropped. The first poll after the upgrade finds it again.
+    async fn submit_news(&self, body: CommandBody) -> Result<(), KeepError> {
+        let command = self.command(self.ledger.draw_command_id(), body);
+        if !is_news(self.ledger, &command) {
+            return Ok(());
+        }
+        match self.submit(command).await {
+            Err(KeepError::Submit(SubmitError::UpgradeNeeded)) => Ok(()),
+            submitted => submitted,
+        }
+    }
+
+    async fn submit(&self, command: Command) -> Result<(), KeepError> {
+        let submitted = match self.backlog {
+            Some(backlog) => backlog.submit_or_keep(self.ledger, command, Sender::Forge).await.map(drop),
+            None => self.ledger.submit(command).await.map(drop).map_err(KeepError::Submit),
+        };
+        match submitted {
+            // A pull request was merged meanwhile, say. Repeating the command would not help.
+            Err(KeepError::Submit(SubmitError::Refused(refusal))) => {
+                tracing::debug!(tenant = %self.tenant, %refusal, "the ledger refuses a report of a forge");
+                Ok(())
+            }
+            submitted => submitted,
+        }
+    }
+
+    fn command(&self, id: CommandId, body: CommandBody) -> Command {
+        let actor = Actor::parse(self.forge.name()).expect("it has no control characters");
+        Command { tenant: self.tenant.clone(), actor, id, body }
+    }
+}
+
+const fn check_id(id: u64) -> Result<(), RecordError> {
+    if id <= ID_MAX { Ok(()) } else { Err(RecordError::Id) }
+}

@@ -1,0 +1,159 @@
+//! The keys of `[[repositories]]` that connect a forge, and their defaults.
+//!
+//! A URL of github.com alone connects nothing: a node calls an API only if the configuration has one of these keys, or `checks`.
+
+use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::whereabouts::RepositoryName;
+use toml::Value;
+
+use super::client::address::ApiAddress;
+use super::forge::Forge;
+use super::options::ForgeOptions;
+use crate::config::fields::Fields;
+use crate::config::rules::path;
+use crate::repositories::RepositorySettings;
+use crate::repositories::options::{GitOptions, is_path};
+use crate::validation::QueueSettings;
+
+/// Each pattern can cost a request in every poll.
+const PATTERNS_MAX: usize = 64;
+
+/// The connection that an entry of `[[repositories]]` asks for.
+pub(crate) fn of_repository(
+    fields: &Fields<'_>,
+    settings: &RepositorySettings,
+    git: &GitOptions,
+) -> Result<Option<ForgeOptions>, String> {
+    let forge = fields.text("forge", Forge::parse)?;
+    let api = fields.text("forge_api", ApiAddress::parse)?;
+    let token_file = fields.text("forge_token_file", path)?;
+    let deployments = fields.value("deployments", patterns)?.unwrap_or_default();
+    if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() {
+        return Ok(None);
+    }
+    let origin = origin(&git.location);
+    let forge = forge.or_else(|| Forge::at(origin.as_deref()?));
+    let forge = forge.ok_or("forge: must be set, unless git is at github.com or gitlab.com")?;
+    if forge == Forge::Gitea && !deployments.is_empty() {
+        return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".to_owned());
+    }
+    let api = api.or_else(|| ApiAddress::parse(&forge.api_at(&origin?)).ok());
+    let api = api.ok_or("forge_api: must be set, unless git is a URL of HTTPS or ssh")?;
+    let path = path_at(&api, settings.name.as_deref(), &git.location);
+    let path = path.ok_or("name: must be the path of the repository at its forge, such as acme/web")?;
+    let token_file = token_file.or_else(|| git.token_file.clone());
+    Ok(Some(ForgeOptions { forge, api, path, token_file, deployments, poll: settings.poll }))
+}
+
+/// The connection that a queue with `checks` implies at a public service.
+pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeOptions> {
+    let origin = origin(&git.location).filter(|_| !queue.checks.is_empty())?;
+    let forge = Forge::at(&origin)?;
+    let api = ApiAddress::parse(&forge.api_at(&origin)).ok()?;
+    let path = path_at(&api, queue.repository.as_deref(), &git.location)?;
+    Some(ForgeOptions {
+        forge,
+        api,
+        path,
+        token_file: git.token_file.clone(),
+        deployments: Vec::new(),
+        poll: queue.poll,
+    })
+}
+
+fn patterns(list: &Value) -> Result<Vec<String>, String> {
+    let pattern = |value: &Value| Some(EnvironmentName::parse(value.as_str()?).ok()?.as_str().to_owned());
+    let values = list.as_array().filter(|values| values.len() <= PATTERNS_MAX);
+    values.and_then(|values| values.iter().map(pattern).collect()).ok_or_else(|| {
+        format!(
+            r#"must be a list of at most {PATTERNS_MAX} names of environments, such as ["staging", "production-*"]"#
+        )
+    })
+}
+
+/// The scheme, host and port of the web server that a git URL suggests.
+fn origin(location: &str) -> Option<String> {
+    if is_path(location) {
+        return None;
+    }
+    let location = location.to_ascii_lowercase();
+    let (scheme, rest) = location.split_once("://").unwrap_or(("ssh", &location));
+    let authority = rest.split('/').next()?.rsplit('@').next()?;
+    match scheme {
+        "http" | "https" => Some(format!("{scheme}://{authority}")),
+        _ => Some(format!("https://{}", authority.split(':').next()?)),
+    }
+}
+
+/// The forge's name for a repository. A forge that is served below a path has that path in its URLs, but not in its names.
+fn path_at(api: &ApiAddress, name: Option<&str>, location: &str) -> Option<RepositoryName> {
+    let url = Some(location).filter(|location| !is_path(location));
+    let name = RepositoryName::new(name.filter(|name| name.contains('/')).or(url)?);
+    let root = api.path().rsplit_once("api/").map_or("", |(root, _)| root.trim_start_matches('/'));
+    let below_root = name.as_str().strip_prefix(&root.to_ascii_lowercase());
+    below_root.into_iter().chain([name.as_str()]).find(|path| path.contains('/')).map(RepositoryName::new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{Config, Sources};
+
+    fn load(text: &str) -> Result<Config, String> {
+        let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
+        Config::load(&Sources { file, ..Sources::default() }).map_err(|error| error.to_string())
+    }
+
+    fn connection(keys: &str) -> Result<Option<ForgeOptions>, String> {
+        Ok(load(&format!("repositories = [{{ {keys} }}]"))?.validation.repositories.remove(0).settings.forge)
+    }
+
+    #[test]
+    fn a_forge_is_connected_only_on_request() {
+        let git = "git = 'https://github.com/acme/web', git_token_file = 'token'";
+        assert_eq!(connection(git), Ok(None));
+        let connected = connection(&format!("{git}, deployments = ['production']")).unwrap().unwrap();
+        assert_eq!((connected.forge, connected.token_file), (Forge::Github, Some("token".into())));
+        for (checks, is_connected) in [("", false), (", checks = ['ci.yml']", true)] {
+            let text = format!("validation.queues = [{{ name = 'a', runner = 'external', {git}{checks} }}]");
+            let queue = load(&text).unwrap().validation.queues.remove(0);
+            assert_eq!(of_queue(&queue.settings, &queue.git).is_some(), is_connected);
+        }
+    }
+
+    #[test]
+    fn the_api_follows_from_the_git_url() {
+        for (forge, git, api) in [
+            ("github", "git@github.com:Acme/Web.git", "https://api.github.com"),
+            ("github", "https://acme.ghe.com/acme/web", "https://api.acme.ghe.com"),
+            ("github", "https://git.example:8443/acme/web", "https://git.example:8443/api/v3"),
+            ("gitlab", "ssh://git@git.example:2222/acme/web.git", "https://git.example/api/v4"),
+            ("gitea", "http://127.0.0.1:3000/acme/web.git", "http://127.0.0.1:3000/api/v1"),
+        ] {
+            let connected = connection(&format!("forge = '{forge}', git = '{git}'")).unwrap().unwrap();
+            assert_eq!((connected.api, connected.path.as_str()), (ApiAddress::parse(api).unwrap(), "acme/web"));
+        }
+    }
+
+    /// <https://github.com/runatlantis/atlantis/issues/1450>, <https://github.com/runatlantis/atlantis/pull/212>
+    #[test]
+    fn a_project_in_a_subgroup_is_found_at_a_gitlab_below_a_path() {
+        let keys = "forge = 'gitlab', git = 'https://a.example/lab/acme/shop/web.git', forge_api = 'https://a.example/lab/api/v4'";
+        assert_eq!(Forge::Gitlab.path_of(&connection(keys).unwrap().unwrap().path), "/projects/acme%2Fshop%2Fweb");
+    }
+
+    #[test]
+    fn an_error_names_the_key_to_change() {
+        for (keys, key) in [
+            ("git = 'https://github.com.example/a/b', deployments = ['a']", "forge"),
+            ("git = 'https://a.example/a/b', forge = 'bitbucket'", "forge"),
+            ("git = 'http://a.example/a/b', forge = 'gitea'", "forge_api"),
+            ("git = 'web', forge = 'gitea', forge_api = 'https://a.example'", "name"),
+            ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
+            ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
+        ] {
+            let error = connection(keys).unwrap_err();
+            assert!(error.contains(&format!("repository 1: {key}: ")), "{error}");
+        }
+    }
+}

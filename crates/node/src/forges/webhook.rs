@@ -1,0 +1,200 @@
+//! What the webhooks of all forges share: authentication, the way from a report to its repository, and the health of the source.
+//!
+//! Gitea waits five seconds for an answer, and GitLab disables a hook that gets errors. So a delivery waits for git and for the ledger
+//! only briefly, and its commands are submitted side by side.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::future::{join_all, try_join_all};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_wire::http::v1::SourceKind;
+use plimsoll_wire::problem::Kind;
+use tokio::time::timeout;
+
+use super::forge::Forge;
+use super::recorder::{RecordError, Recorder, Relevance, relevance};
+use super::report::{Check, Report};
+use super::secret::Secret;
+use super::signature::{Signature, is_signed};
+use crate::app::App;
+use crate::http::concurrency_limits::Permit;
+use crate::http::error::ApiError;
+use crate::http::extract::{MediaType, check_media_type, parameters, read_up_to};
+use crate::http::ledger::ledger_of;
+use crate::reports::sources::SourceHealth;
+use crate::repositories::followed::Followed;
+use crate::validation::ingest::refresh;
+use crate::validation::queue_handle::QueueHandle;
+
+/// GitHub and GitLab cap their payloads at this.
+const BODY_BYTES_MAX: usize = 25 << 20;
+
+/// How long a push waits for git.
+const PUSH_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// How long a status waits for git. It may then wait two seconds for the ledger.
+const STATUS_WAIT_MAX: Duration = Duration::from_secs(1);
+
+parameters! {
+    pub(super) struct TenantPath in Path {
+        /// The tenant whose secret signs the delivery.
+        #[param(value_type = String)]
+        tenant: TenantId = TenantId::parse,
+    }
+}
+
+/// A tenant's webhook for one forge.
+pub(super) struct Webhook<'a> {
+    app: &'a App,
+    tenant: &'a TenantId,
+    forge: Forge,
+    secrets: Vec<&'a Secret>,
+    health: Arc<SourceHealth>,
+}
+
+/// Makes the configured webhooks show in the status before their first delivery.
+pub(crate) fn register(app: &App) {
+    for forge in Forge::ALL {
+        for (tenant, _) in secrets(app, forge) {
+            app.sources.get(tenant, SourceKind::Webhook, forge.name());
+        }
+    }
+}
+
+impl<'a> Webhook<'a> {
+    pub(super) fn of(app: &'a App, tenant: &'a TenantId, forge: Forge) -> Result<Self, ApiError> {
+        let own = secrets(app, forge).iter().filter(|(owner, _)| owner == tenant);
+        let secrets: Vec<&Secret> = own.map(|(_, secret)| secret).collect();
+        let name = forge.name();
+        if secrets.is_empty() {
+            let detail = format!("this node accepts no webhooks for the tenant: {name}_secrets has no secret for it");
+            return Err(ApiError::new(Kind::NoSuchRoute, detail));
+        }
+        Ok(Self { app, tenant, forge, secrets, health: app.sources.get(tenant, SourceKind::Webhook, name) })
+    }
+
+    /// The whole body, if it is signed as GitHub and Gitea do it.
+    pub(super) async fn read_hub_signed(&self, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
+        let signature = headers.get("x-hub-signature-256").and_then(|value| Signature::parse(value.as_bytes()));
+        let signature =
+            signature.ok_or_else(|| unsigned("the header X-Hub-Signature-256 must be `sha256=` and 64 digits"))?;
+        self.read(headers, body, |secret, body| is_signed(secret, body, &signature)).await
+    }
+
+    /// The whole body, if it is authentic under one of the tenant's secrets.
+    pub(super) async fn read(
+        &self,
+        headers: &HeaderMap,
+        body: Body,
+        is_authentic: impl Fn(&Secret, &[u8]) -> bool,
+    ) -> Result<Bytes, ApiError> {
+        check_media_type(headers, MediaType::Json)?;
+        // The signature can be checked only once the body is there.
+        let body = read_up_to(BODY_BYTES_MAX, self.app.requests.body_memory.of_anonymous(), headers, body).await?;
+        if self.secrets.iter().any(|secret| is_authentic(secret, &body)) {
+            return Ok(body);
+        }
+        let detail = format!("the body is not signed with the tenant's secret in {}_secrets", self.forge.name());
+        self.health.failed(&detail);
+        Err(unsigned(&detail))
+    }
+
+    /// Records a report about the repository that the forge calls `path`.
+    pub(super) async fn record(&self, path: &str, report: Report) -> Result<(), ApiError> {
+        let _permit = self.permit()?;
+        match (report, self.repository(&RepositoryName::new(path))) {
+            // Directives name pull requests of any repository.
+            (Report::PullRequest(pull_request), _) => self.recorder()?.pull_request(&pull_request).await?,
+            (_, None) => {}
+            (Report::Push { moved }, Some(followed)) => {
+                followed.pushed();
+                let queues = followed.queues.iter().filter(|queue| moved == Some(queue.settings.branch_ref()));
+                join_all(queues.map(|queue| read_branch(queue, PUSH_WAIT_MAX))).await;
+            }
+            (Report::Check(check), Some(followed)) => {
+                try_join_all(followed.queues.iter().map(|queue| self.record_check(queue, &check))).await?;
+            }
+            (Report::Deployment(deployment), Some(followed)) => {
+                self.recorder()?.deployment(followed, &deployment).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Answers an authentic delivery, and notes how it went.
+    pub(super) fn answer(&self, outcome: Result<(), ApiError>) -> Result<StatusCode, ApiError> {
+        match &outcome {
+            Ok(()) => self.health.delivered((self.app.wall_clock)()),
+            // The detail may quote the body, so only the sender gets it.
+            Err(error) => self.health.failed(format!("a delivery was answered with {}", error.kind().name())),
+        }
+        outcome.map(|()| StatusCode::NO_CONTENT)
+    }
+
+    pub(super) fn recorder(&self) -> Result<Recorder<'a>, ApiError> {
+        Ok(Recorder::new(ledger_of(self.app)?, self.tenant, self.forge).with_backlog(&self.app.backlog))
+    }
+
+    pub(super) fn permit(&self) -> Result<Permit, ApiError> {
+        self.app.requests.limits.ledger_writes.acquire_for(self.tenant)
+    }
+
+    async fn record_check(&self, queue: &Arc<QueueHandle>, check: &Check) -> Result<(), ApiError> {
+        if relevance(queue, check).await? == Relevance::OffTheLine {
+            // It may have overtaken its push.
+            read_branch(queue, STATUS_WAIT_MAX).await;
+        }
+        Ok(self.recorder()?.check(queue, check).await?)
+    }
+
+    /// A repository that is connected to one forge ignores its namesake at another.
+    fn repository(&self, path: &RepositoryName) -> Option<&'a Arc<Followed>> {
+        self.app.repositories.of(self.tenant).iter().find(|followed| match &followed.settings.forge {
+            Some(options) => options.forge == self.forge && options.path == *path,
+            None => {
+                let mut of_queues = followed.queues.iter().filter_map(|queue| queue.settings.repository.as_deref());
+                followed.name.as_ref() == Some(path) || of_queues.any(|name| name.eq_ignore_ascii_case(path.as_str()))
+            }
+        })
+    }
+}
+
+/// The reading continues after `wait_max`. The queue shows its errors, which the forge could do nothing about.
+async fn read_branch(queue: &Arc<QueueHandle>, wait_max: Duration) {
+    drop(timeout(wait_max, refresh(queue)).await);
+}
+
+fn secrets(app: &App, forge: Forge) -> &[(TenantId, Secret)] {
+    match forge {
+        Forge::Github => &app.github.secrets,
+        Forge::Gitlab => &app.forge_secrets.gitlab,
+        Forge::Gitea => &app.forge_secrets.gitea,
+    }
+}
+
+pub(super) fn event_name<'a>(headers: &'a HeaderMap, header: &str) -> Result<&'a str, ApiError> {
+    let name = headers.get(header).ok_or_else(|| ApiError::bad_request(header, "must name the event"))?;
+    Ok(name.to_str().unwrap_or_default())
+}
+
+pub(super) fn unsigned(detail: &str) -> ApiError {
+    let challenge = HeaderValue::from_static("Hub-Signature realm=\"plimsoll\"");
+    ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, challenge)
+}
+
+impl From<RecordError> for ApiError {
+    fn from(error: RecordError) -> Self {
+        match error {
+            RecordError::Read(error) => error.into(),
+            RecordError::Write(error) => error.into(),
+            RecordError::Future(_) | RecordError::Name | RecordError::Id => {
+                Self::new(Kind::InvalidField, error.to_string())
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! A team at a real Gitea. One node gets only its webhooks, and another only polls.
+
+use plimsoll_tests::cli::run;
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::machine::not_run;
+use plimsoll_tests::trunk::Trunk;
+use serde_json::{Value, json};
+
+use super::gitea_process::Gitea;
+
+fn node(gitea: &Gitea, poll_s: u32) -> Trunk {
+    let mut trunk = Trunk::empty();
+    trunk.write("token", &gitea.token);
+    let token_file = trunk.path("token");
+    let shared = format!("tenant = 'acme'\ngit = '{}/acme/web.git'\npoll_s = {poll_s}", gitea.url);
+    let config = format!(
+        "gitea_secrets = 'acme:hush'\n[[repositories]]\n{shared}\nforge = 'gitea'\nforge_token_file = {token_file:?}\n\
+         [[validation.queues]]\n{shared}\nname = 'web/main'\nrunner = 'external'\nchecks = ['ci']"
+    );
+    trunk.serve(1, &config);
+    trunk
+}
+
+/// Opens a pull request and merges it. No message has its number, so only Gitea can tell its commit, which is returned.
+fn merge(gitea: &Gitea, style: &str) -> String {
+    gitea.post(
+        &format!("/repos/acme/web/contents/{style}"),
+        &json!({"content": "eA==", "new_branch": style, "message": style}),
+    );
+    let pull = gitea.post("/repos/acme/web/pulls", &json!({"base": "main", "head": style, "title": style}));
+    let path = format!("/repos/acme/web/pulls/{}", pull["number"]);
+    let how = json!({"Do": style, "MergeTitleField": format!("Land by {style}")});
+    until("Gitea merges", || gitea.send("POST", &format!("{path}/merge"), &how).status == 200);
+    gitea.send("GET", &path, &Value::Null).json()["merge_commit_sha"].as_str().unwrap().to_owned()
+}
+
+fn set_status(gitea: &Gitea, commit: &str, context: &str, state: &str) {
+    gitea.post(&format!("/repos/acme/web/statuses/{commit}"), &json!({"context": context, "state": state}));
+}
+
+#[track_caller]
+fn until_step(node: &Trunk, change: &str, state: &str, commit: &str) {
+    until(&format!("{change} is {state} at {commit}"), || {
+        let run = run(&node.node().url, &["where", change, "--latest"]);
+        let is_wanted = |step: &Value| step["state"] == state && step["commit"] == commit;
+        run.code == 0 && run.json()["steps"].as_array().unwrap().iter().any(is_wanted)
+    });
+}
+
+#[test]
+fn merges_statuses_and_a_revert_arrive_by_webhooks_and_by_polling_alone() {
+    let Some(gitea) = Gitea::start() else {
+        return not_run(
+            "forges::gitea",
+            "PLIMSOLL_TEST_GITEA must name the program gitea, which `cargo verify` installs with micromamba",
+        );
+    };
+    gitea.post("/user/repos", &json!({"name": "web", "auto_init": true, "default_branch": "main"}));
+    let hooked = node(&gitea, 0);
+    let config =
+        json!({"url": format!("{}/webhooks/gitea/acme", hooked.node().url), "content_type": "json", "secret": "hush"});
+    let events = ["push", "pull_request", "status"];
+    gitea.post("/repos/acme/web/hooks", &json!({"type": "gitea", "active": true, "events": events, "config": config}));
+    let commits = ["squash", "merge", "rebase"].map(|style| merge(&gitea, style));
+    let [squashed, _, head] = &commits;
+    until("the push has arrived", || hooked.get("").json()["head"]["commit"] == **head);
+    // The failure is on the second page: https://github.com/sortie-ai/sortie/issues/671
+    for (context, state) in [("ci", "failure"), ("ci", "pending"), ("docs", "success")] {
+        set_status(&gitea, head, context, state);
+    }
+
+    let nodes = [hooked, node(&gitea, 1)];
+    for node in &nodes {
+        for (change, commit) in ["#1", "#2", "#3"].into_iter().zip(&commits) {
+            until_step(node, change, "merged", commit);
+        }
+        until_step(node, "#3", "red", head);
+    }
+    set_status(&gitea, head, "ci", "success");
+    nodes.iter().for_each(|node| until_step(node, "#3", "green", head));
+
+    let file = "/repos/acme/web/contents/squash";
+    let message = format!("Revert \"Land by squash\"\n\nThis reverts commit {squashed}.");
+    let blob = &gitea.send("GET", file, &Value::Null).json()["sha"];
+    let files = [json!({"operation": "delete", "path": "squash", "sha": blob})];
+    let revert = gitea.post("/repos/acme/web/contents", &json!({"files": files, "message": message}));
+    nodes.iter().for_each(|node| until_step(node, "#1", "reverted", revert["commit"]["sha"].as_str().unwrap()));
+}

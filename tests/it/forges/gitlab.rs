@@ -1,0 +1,93 @@
+//! What counts at GitLab.
+
+use serde_json::{Value, json};
+
+use super::server::Fact;
+use super::team::{Team, time, with};
+
+fn delivered_time(second: u64) -> String {
+    time(second).replace('T', " ").replace('Z', " UTC")
+}
+
+fn listed_time(second: u64) -> String {
+    time(second).replace('Z', ".413Z")
+}
+
+pub(super) fn merge_request(number: u64, fields: &Value) -> Fact {
+    let url = format!("https://git.example/acme/$name/-/merge_requests/{number}");
+    let shared = with(json!({"id": number + 900, "iid": number, "state": "merged", "merge_commit_sha": null}), fields);
+    let delivered = json!({
+        "url": url, "updated_at": delivered_time(number), "state": shared["state"], "merge_commit_sha": shared["merge_commit_sha"],
+        "last_commit": {"id": shared["sha"]},
+    });
+    let listed = with(shared, &json!({"web_url": url, "updated_at": listed_time(number)}));
+    Fact {
+        event: "merge_request",
+        delivery: json!({"object_attributes": delivered}),
+        listed: vec![("merge_requests".into(), listed)],
+    }
+}
+
+/// The second of a fact is also its id.
+pub(super) fn pipeline(second: u64, commit: &str, status: &str, changes: &Value) -> Fact {
+    let brief = with(json!({"id": second, "sha": commit, "ref": "main", "source": "push", "status": status}), changes);
+    let finished = |time| with(brief.clone(), &json!({"finished_at": time}));
+    Fact {
+        event: "pipeline",
+        delivery: json!({"object_attributes": finished(delivered_time(second))}),
+        listed: vec![
+            (format!("pipelines/{}", brief["id"]), finished(listed_time(second))),
+            ("pipelines".into(), brief),
+        ],
+    }
+}
+
+pub(super) fn deployment(second: u64, commit: &str, status: &str, environment: &str) -> Fact {
+    let delivery = json!({
+        "deployment_id": second, "status": status, "status_changed_at": delivered_time(second), "environment": environment,
+        "commit_url": format!("https://git.example/acme/$name/-/commit/{commit}"),
+    });
+    let listed = json!({
+        "id": second, "sha": commit, "status": status, "updated_at": listed_time(second), "environment": {"name": environment},
+        "deployable": null,
+    });
+    Fact { event: "deployment", delivery, listed: vec![("deployments".into(), listed)] }
+}
+
+/// A pipeline can pass although its deployment has failed: <https://github.com/apache/devlake/issues/7089>
+#[test]
+fn pipelines_of_pushes_and_successful_deployments_count() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [a, b, c] = &team.commits;
+    let facts = [
+        pipeline(1, a, "failed", &json!({})),
+        pipeline(2, a, "success", &json!({"id": 1})),
+        pipeline(3, a, "canceled", &json!({})),
+        pipeline(4, b, "failed", &json!({})),
+        pipeline(5, c, "success", &json!({"source": "merge_request_event"})),
+        pipeline(6, c, "success", &json!({"source": "parent_pipeline"})),
+        pipeline(7, c, "success", &json!({"tag": true})),
+        pipeline(8, c, "manual", &json!({})),
+        deployment(9, a, "success", "production"),
+        deployment(10, b, "success", "production"),
+        deployment(11, a, "success", "production"),
+        deployment(12, a, "failed", "staging"),
+        deployment(13, c, "success", "review/login"),
+    ];
+    team.learns(&facts, &["A green", "B failed", "production runs A"]);
+}
+
+/// <https://gitlab.com/gitlab-org/gitlab/-/issues/415449>
+#[test]
+fn the_commit_of_a_fast_forward_comes_from_the_listing() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [a, b, c] = team.commits.clone();
+    let head = "f".repeat(40);
+    team.learns(&[merge_request(1, &json!({"merge_commit_sha": a, "sha": head}))], &["#1 is A"]);
+    let facts = [merge_request(2, &json!({"squash_commit_sha": b, "sha": head})), merge_request(3, &json!({"sha": c}))];
+    team.server.add(&[merge_request(4, &json!({"state": "closed", "sha": head}))]);
+    team.server.add(&facts);
+    facts.iter().for_each(|fact| team.deliver("hooked", fact));
+    team.until_known("polled", &["#1 is A", "#2 is B", "#3 is C"]);
+    assert_eq!(team.knowledge("hooked"), ["#1 is A"]);
+}
