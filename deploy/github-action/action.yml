@@ -1,9 +1,9 @@
 name: Plimsoll
-description: Push or pull a package, wait for a green commit, or report a deployment, with the client that your nodes run.
+description: Push or pull a package, wait for a green commit, or report a verdict or a deployment, with the client that your nodes run.
 
 inputs:
   command:
-    description: One of `push`, `pull`, `wait` or `deployed`. `install` only puts `plimsoll` on the PATH, which the others do too.
+    description: One of `push`, `pull`, `wait`, `report` or `deployed`. `install` only puts `plimsoll` on the PATH, which the others do too.
     default: install
   url:
     description: The URL of a node, or of several with commas between them. The default is the variable PLIMSOLL_URL.
@@ -12,7 +12,7 @@ inputs:
   path:
     description: For `push` and `pull`, the folder.
   package:
-    description: For `pull` and `deployed`, the digest or id of a package. `deployed` also takes OWNER/REPO@COMMIT.
+    description: For `pull` and `deployed`, the digest or id of a package. `deployed` also takes OWNER/REPO@COMMIT, a tag, an image, or HEAD for the checkout.
   name:
     description: For `push`, the name of the package. The default is the name of the folder.
   producer:
@@ -33,9 +33,9 @@ inputs:
     description: For `push`, whether to leave out the files that the .gitignore files in the folder name.
     default: "false"
   queue:
-    description: For `wait`, the queue that validates the branch.
+    description: For `wait` and `report`, the queue that validates the branch.
   commit:
-    description: For `wait`, the commit that a green commit must contain.
+    description: For `wait`, the commit that a green commit must contain. For `report`, the one that was built.
     default: ${{ github.sha }}
   timeout:
     description: For `wait`, how long to wait, such as `90s`, `30m` or `2h`.
@@ -43,10 +43,12 @@ inputs:
   fail-on-red:
     description: For `wait`, whether to fail at a red verdict instead of waiting for a fix.
     default: "false"
+  status:
+    description: For `report`, the status of the job. `success` is green, `failure` is red, and `cancelled` or `skipped` reports nothing.
   environment:
     description: For `deployed`, the environment that now runs the package.
   link:
-    description: For `deployed`, the URL at which people find the environment.
+    description: For `deployed`, the URL at which people find the environment. For `report`, the page of the build.
 
 outputs:
   digest:
@@ -83,5 +85,6 @@ runs:
         INPUT_COMMIT: ${{ inputs.commit }}
         INPUT_TIMEOUT: ${{ inputs.timeout }}
         INPUT_FAIL_ON_RED: ${{ inputs.fail-on-red }}
+        INPUT_STATUS: ${{ inputs.status }}
         INPUT_ENVIRONMENT: ${{ inputs.environment }}
         INPUT_LINK: ${{ inputs.link }}

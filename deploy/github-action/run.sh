@@ -63,13 +63,25 @@ case $INPUT_COMMAND in
         option timeout
         flag fail-on-red
         ;;
-    deployed)
-        [[ $INPUT_ENVIRONMENT ]] || usage "The command deployed needs the input environment, which is empty."
-        options=(deployed "--to=$INPUT_ENVIRONMENT")
-        operand package
+    report)
+        [[ $INPUT_QUEUE == [!-]* ]] || usage "The command report needs the name of a queue as the input queue."
+        # The queue is optional for plimsoll, so it is recognized only directly before the verdict, and not after --.
+        options=(validation report "--commit=$INPUT_COMMIT" "$INPUT_QUEUE")
+        case $INPUT_STATUS in
+            success) options+=(green) ;;
+            failure) options+=(red) ;;
+            cancelled | skipped) exit 0 ;;
+            *) usage "The input status must be success, failure, cancelled or skipped." ;;
+        esac
         option link
         ;;
-    *) usage "The input command must be install, push, pull, wait or deployed." ;;
+    deployed)
+        [[ $INPUT_ENVIRONMENT ]] || usage "The command deployed needs the input environment, which is empty."
+        options=(deployed "--to=$INPUT_ENVIRONMENT" --or-later)
+        [[ $INPUT_PACKAGE == HEAD ]] || operand package
+        option link
+        ;;
+    *) usage "The input command must be install, push, pull, wait, report or deployed." ;;
 esac
 
 export PLIMSOLL_URL=${INPUT_URL:-${PLIMSOLL_URL:-}} PLIMSOLL_TOKEN=${INPUT_TOKEN:-${PLIMSOLL_TOKEN:-}}

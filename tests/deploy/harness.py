@@ -1,7 +1,8 @@
-"""Real nodes and waiting, for the tests of what is in deploy/."""
+"""Real nodes, repositories and waiting, for the tests of what is in deploy/."""
 
 import os
 import random
+import shutil
 import subprocess
 import time
 import urllib.error
@@ -44,6 +45,19 @@ def is_ok(url):
             return True
     except (urllib.error.URLError, OSError):
         return False
+
+
+def git(folder: Path, *arguments: str | Path) -> str:
+    command = ["git", "-C", folder, "-c", "user.name=CI", "-c", "user.email=ci@acme.example", *arguments]
+    variables = {"GIT_CONFIG_GLOBAL": "/dev/null", "PATH": str(Path(shutil.which("git")).parent)}
+    return subprocess.check_output(command, env=variables, text=True).strip()
+
+
+def commit(repository: Path, version: str) -> str:
+    (repository / "version").write_text(version)
+    git(repository, "add", ".")
+    git(repository, "commit", "-qm", version)
+    return git(repository, "rev-parse", "HEAD")
 
 
 class Node:

@@ -12,6 +12,7 @@ import subprocess
 import threading
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,11 +20,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness import BINARY, PATIENCE_S, ROOT, TOKEN, Node, cannot_run, own_host
+from harness import BINARY, PATIENCE_S, ROOT, TOKEN, Node, cannot_run, commit, git, own_host
 
 ACTION = ROOT / "deploy/github-action"
 PAGE = (ROOT / "docs/guides/ci.md").read_text()
 READER = "token-of-a-job-that-only-reads"
+BUILD = "https://git.example/acme/web/actions/runs/7"
+EXTERNAL = "web/external"
 COREUTILS = ["cat", "chmod", "cut", "head", "mkdir", "mktemp", "mv", "rm", "sha256sum", "tee", "touch", "tr", "uname"]
 TOOLS = [*COREUTILS, "bash", "curl", "git", "jq", "make", "sed", "sh", "tar"]
 
@@ -38,13 +41,7 @@ MAKEFILE = """site:
 
 def snippet(heading):
     """The first block of code below a heading of the page."""
-    return re.search(r"```\w+\n(.*?)```", PAGE.split(f"\n## {heading}\n")[1], re.DOTALL)[1]
-
-
-def git(folder, *arguments):
-    command = ["git", "-C", folder, "-c", "user.name=CI", "-c", "user.email=ci@acme.example", *arguments]
-    variables = {"GIT_CONFIG_GLOBAL": "/dev/null", "PATH": str(Path(shutil.which("git")).parent)}
-    return subprocess.check_output(command, env=variables, text=True).strip()
+    return re.search(r"```\w+\n(.*?)```", PAGE.split(f"## {heading}\n")[1], re.DOTALL)[1]
 
 
 def write_program(path, text):
@@ -65,13 +62,6 @@ class Project:
 
     def ask(self, *arguments):
         return json.loads(self.node.run("--output", "json", *arguments))
-
-
-def commit(repository, version):
-    (repository / "version").write_text(version)
-    git(repository, "add", ".")
-    git(repository, "commit", "-qm", version)
-    return git(repository, "rev-parse", "HEAD")
 
 
 def validate(node, repository):
@@ -95,7 +85,8 @@ def project(tmp_path_factory):
     git(repository, "init", "-qb", "main")
     pushed, green = commit(repository, "pushed"), commit(repository, "green")
     queue = f'name = "web/main"\ntenant = "acme"\ngit = "{repository}"\nbranch = "main"\nrunner = "worker"\n'
-    (folder / "plimsoll.toml").write_text(f"[[validation.queues]]\n{queue}")
+    external = queue.replace("web/main", EXTERNAL).replace('"worker"', '"external"')
+    (folder / "plimsoll.toml").write_text(f"[[validation.queues]]\n{queue}[[validation.queues]]\n{external}")
     tokens = f"acme:{TOKEN}:read+write,acme:{READER}:read"
     with Node(folder / "data", "--config", folder / "plimsoll.toml", tokens=tokens) as node:
         validate(node, repository)
@@ -118,6 +109,7 @@ class Job:
         git(self.workspace, "checkout", "-q", project.pushed)
         self.variables = {"PATH": str(folder / "bin"), "HOME": str(folder), **variables}
         self.context = {"github.repository": "acme/web", "github.sha": project.pushed, "secrets.PLIMSOLL_TOKEN": TOKEN}
+        self.context |= {"github.server_url": "https://git.example", "github.run_id": "7"}
 
     def run(self, *command, **variables):
         options = {"capture_output": True, "text": True, "timeout": PATIENCE_S, "stdin": subprocess.DEVNULL}
@@ -253,6 +245,46 @@ def test_the_pipeline_deploys_the_green_commit_while_the_first_node_is_down(proj
     assert "blake3:" in running
 
 
+def report_at_github(job: Job, status: str) -> None:
+    (step,) = yaml.safe_load(snippet("Report from GitHub Actions").replace("web/main", EXTERNAL))
+    inputs = {key: expand(value, job.context | {"job.status": status}) for key, value in step["with"].items()}
+    succeeds(job.action(inputs, step["uses"]))
+
+
+def report_at_gitlab(job: Job, status: str) -> None:
+    jobs = yaml.safe_load(snippet("Report from GitLab").replace("web/main", EXTERNAL)).values()
+    (script,) = [one["script"] for one in jobs if one["rules"][0]["when"] == f"on_{status}"]
+    succeeds(job.bash("\n".join(script), CI_COMMIT_SHA=job.project.pushed, CI_PIPELINE_URL=BUILD))
+
+
+def report_at_jenkins(job: Job, status: str) -> None:
+    scripts = dict(re.findall(r"(\w+) +\{ sh '(.*)' \}", snippet("Report from Jenkins").replace("web/main", EXTERNAL)))
+    assert scripts["unstable"] == scripts["failure"]
+    for condition in ["always", status]:
+        succeeds(job.run("sh", "-xe", "-c", scripts[condition], GIT_COMMIT=job.project.pushed, BUILD_URL=BUILD))
+
+
+@pytest.mark.parametrize("report", [report_at_github, report_at_gitlab, report_at_jenkins])
+def test_a_build_reports_its_own_verdict(job: Job, report: Callable[[Job, str], None]) -> None:
+    for status, state in [("failure", "failed"), ("success", "succeeded")]:
+        report(job, status)
+        newest = job.project.ask("validation", "requests", EXTERNAL)["items"][0]
+        assert newest["state"] == state
+        assert all(text in json.dumps(newest) for text in [job.project.pushed, BUILD])
+
+
+def test_a_cancelled_job_reports_nothing(job: Job) -> None:
+    succeeds(job.action({"command": "report", "queue": EXTERNAL, "status": "cancelled", "url": down()}))
+
+
+def test_the_action_reports_the_checkout_only_if_it_is_asked_to(job: Job) -> None:
+    git(job.workspace, "checkout", "-q", job.project.green)
+    inputs = {"command": "deployed", "environment": "preview"}
+    assert job.action(inputs | {"package": ""}).returncode == 2, "a misspelt output of another job is empty"
+    succeeds(job.action(inputs | {"package": "HEAD"}))
+    assert job.project.green in json.dumps(job.project.ask("environment", "preview"))
+
+
 def test_the_action_leaves_the_program_of_the_node_on_the_path(job):
     assert job.bash("command -v plimsoll").returncode != 0
     succeeds(job.action({"url": f"{job.project.node.url}/", "token": READER}))
@@ -294,7 +326,8 @@ def test_waiting_for_a_red_commit_fails_the_step(job, inputs, code):
 @pytest.mark.parametrize(
     "inputs, message",
     [
-        ({"command": "publish"}, "must be install, push, pull, wait or deployed"),
+        ({"command": "publish"}, "must be install, push, pull, wait, report or deployed"),
+        ({"command": "report", "queue": EXTERNAL, "status": "passed"}, "must be success, failure"),
         ({"command": "pull", "path": "site"}, "needs the input package"),
         ({"command": "deployed", "package": "acme/web@4f1c2e9"}, "needs the input environment"),
         ({"command": "push", "path": "ci", "gitignore": "yes"}, "must be true or false"),
