@@ -23,3 +23,79 @@ tests:
               section: docs/operate/troubleshooting.md#plimsollrepositoryunreadable
       - alertname: PlimsollRepositoryUnreadable
         eval_time: 16m
+
+  - name: a backlog alerts after a quarter of an hour, until it is handed on
+    interval: 1m
+    input_series:
+      - series: plimsoll_backlog_age_seconds{job="plimsoll", instance="eu"}
+        values: 0+60x19 0x5
+    alert_rule_test:
+      - alertname: PlimsollBacklogWaits
+        eval_time: 14m
+      - alertname: PlimsollBacklogWaits
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, instance: eu}
+            exp_annotations:
+              summary: "eu cannot hand on its backlog: other nodes miss these reports"
+              section: docs/operate/troubleshooting.md#plimsollbacklogwaits
+      - alertname: PlimsollBacklogWaits
+        eval_time: 21m
+
+  - name: a backlog alerts before it is full
+    interval: 1m
+    input_series:
+      - series: plimsoll_backlog_reports{job="plimsoll", instance="eu"}
+        values: 399x4 400x4 0x4
+    alert_rule_test:
+      - alertname: PlimsollBacklogLarge
+        eval_time: 4m
+      - alertname: PlimsollBacklogLarge
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, instance: eu}
+            exp_annotations:
+              summary: "eu has 400 reports in its backlog, and may soon refuse more"
+              section: docs/operate/troubleshooting.md#plimsollbackloglarge
+      - alertname: PlimsollBacklogLarge
+        eval_time: 11m
+
+  - name: one refusal alerts for an hour
+    interval: 1m
+    input_series:
+      - series: plimsoll_backlog_refusals_total{job="plimsoll", instance="eu"}
+        values: 0x4 1x70
+    alert_rule_test:
+      - alertname: PlimsollBacklogRefused
+        eval_time: 4m
+      - alertname: PlimsollBacklogRefused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, instance: eu}
+            exp_annotations:
+              summary: "The ledger has refused a report that eu had accepted"
+              section: docs/operate/troubleshooting.md#plimsollbacklogrefused
+      - alertname: PlimsollBacklogRefused
+        eval_time: 70m
+
+  - name: a failing URL alerts across a change of the leader, and a badly signed webhook never does
+    interval: 1m
+    input_series:
+      - series: plimsoll_source_failing{job="plimsoll", instance="eu", tenant="acme", kind="version_url", source="production"}
+        values: 1x9 0x15
+      - series: plimsoll_source_failing{job="plimsoll", instance="us", tenant="acme", kind="version_url", source="production"}
+        values: 0x9 1x9 0x5
+      - series: plimsoll_source_failing{job="plimsoll", instance="eu", tenant="acme", kind="webhook", source="github"}
+        values: 1x25
+    alert_rule_test:
+      - alertname: PlimsollSourceFailing
+        eval_time: 14m
+      - alertname: PlimsollSourceFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, tenant: acme, kind: version_url, source: production}
+            exp_annotations:
+              summary: "The version_url of production of acme fails: where may be out of date"
+              section: docs/operate/troubleshooting.md#plimsollsourcefailing
+      - alertname: PlimsollSourceFailing
+        eval_time: 21m

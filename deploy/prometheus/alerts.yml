@@ -367,6 +367,44 @@ groups:
           summary: "{{ $labels.instance }} cannot read the repository {{ $labels.repository }} of {{ $labels.tenant }}: where misses new commits and tags"
           section: docs/operate/troubleshooting.md#plimsollrepositoryunreadable
 
+      - alert: PlimsollBacklogWaits
+        expr: plimsoll_backlog_age_seconds > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot hand on its backlog: other nodes miss these reports"
+          section: docs/operate/troubleshooting.md#plimsollbacklogwaits
+
+      # Reports of forges are refused from 500 of one tenant on, and all others from 1,000.
+      - alert: PlimsollBacklogLarge
+        expr: plimsoll_backlog_reports >= 400
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} reports in its backlog, and may soon refuse more"
+          section: docs/operate/troubleshooting.md#plimsollbackloglarge
+
+      - alert: PlimsollBacklogRefused
+        expr: increase(plimsoll_backlog_refusals_total[1h]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The ledger has refused a report that {{ $labels.instance }} had accepted"
+          section: docs/operate/troubleshooting.md#plimsollbacklogrefused
+
+      # Only the leader polls, and it can change. Webhooks are left out: anybody can send one with a wrong signature.
+      - alert: PlimsollSourceFailing
+        expr: max by (job, tenant, kind, source) (plimsoll_source_failing{kind!="webhook"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.kind }} of {{ $labels.source }} of {{ $labels.tenant }} fails: where may be out of date"
+          section: docs/operate/troubleshooting.md#plimsollsourcefailing
+
       # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollValidationHeadWaits
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_waiting_seconds) > 300
