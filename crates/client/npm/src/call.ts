@@ -41,10 +41,12 @@ type Content<Answer> = Answer extends { content: infer Content }
     : Response
   : undefined;
 
+type Success = 200 | 201 | 202 | 204;
+
 /** What a call gives: what the JSON of the answer says, and an answer that is no JSON as it is. */
 export type Data<M extends Method, Path extends PathOf<M>> =
   Operation<M, Path> extends { responses: infer Answers }
-    ? { [Status in keyof Answers & (200 | 201 | 204)]: Content<Answers[Status]> }[keyof Answers & (200 | 201 | 204)]
+    ? { [Status in keyof Answers & Success]: Content<Answers[Status]> }[keyof Answers & Success]
     : never;
 
 /** A call as it is sent. */

@@ -23,6 +23,7 @@ const WAITS_MS: Record<string, number> = {
   "/events": 50_000,
   "/cluster/leave": 120_000,
   "/validation/queues/{queue}/ingest": 15_000,
+  "/validation/queues/{queue}/reports": 15_000,
   "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish": 15_000,
 };
 
@@ -33,7 +34,7 @@ const ARRIVAL_MS = 60_000;
 const PAUSE_MS = { first: 100, longest: 5_000 };
 
 /** Where a command has a name, so that it is carried out once however often it is sent. */
-const NAMED = /^\/(directives|packages|pull-requests|uploads|validation)\b/;
+const NAMED = /^\/(directives|environments|packages|pull-requests|uploads|validation)\b/;
 
 /** What can be posted again as it is. */
 const REPEATABLE = new Set(["/projections/cursors", "/projections/transitions"]);

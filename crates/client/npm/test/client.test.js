@@ -78,6 +78,22 @@ test("a change is followed from its merge to an environment", async () => {
   assert.deepEqual((await plimsoll.get("/environments")).items, []);
 });
 
+test("a deployment whose answer is lost is sent again, and does not replace a later one", async () => {
+  const path = { name: "staging" };
+  let sent = 0;
+  const losing = async (url, request) => {
+    const response = await fetch(url, request);
+    if (request?.method !== "PUT" || ++sent > 1) return response;
+    await plimsoll.put("/environments/{name}", { path, body: { commit: "acme/web@9a342dd" } });
+    throw new TypeError("the connection was lost");
+  };
+  const client = new Plimsoll({ endpoints: node.url, token: TOKEN, fetch: losing });
+  const header = { Prefer: "respond-async" };
+  await client.put("/environments/{name}", { path, header, body: { commit: "acme/web@4f1c2e9" } });
+  assert.equal(sent, 2);
+  assert.equal((await plimsoll.get("/environments/{name}", { path })).commit, "acme/web@9a342dd");
+});
+
 test("an idempotency key is a UUID of version 7, and only a retry repeats it", async () => {
   const keys = [];
   const fetch = async (_, { headers }) => {

@@ -52,3 +52,16 @@ export async function states(): Promise<void> {
   const misspelt: Extract<typeof colour, "gren"> = "gren";
   console.log(colour, known, ofNewerNode, misspelt);
 }
+
+export async function reports(): Promise<void> {
+  const receipt = await plimsoll.put("/environments/{name}", {
+    path: { name: "production" },
+    header: { Prefer: "respond-async" },
+    body: { image: "acme/web:v1.4.2", deployed_at: "2025-03-01T12:00:00Z" },
+  });
+  const path = { queue: "web/main" };
+  await plimsoll.post("/validation/queues/{queue}/reports", { path, body: { commit: "4f1c2e9", colour: "green" } });
+  // @ts-expect-error The verdict is missing.
+  await plimsoll.post("/validation/queues/{queue}/reports", { path, body: { commit: "4f1c2e9" } });
+  console.log(receipt.current, receipt.pending, receipt.warning);
+}
