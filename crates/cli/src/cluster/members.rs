@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{
-    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState,
+    ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, NodeState, SourceKind,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -95,7 +95,12 @@ fn show(
         printer.begin_screen()?;
     }
     printer.answer(status, || {
-        let ledger = status.ledger.as_ref().map(|ledger| format!("\n{}{}", ledger_line(ledger), github_line(ledger)));
+        let has_forge = status.sources.iter().any(|source| source.kind() == SourceKind::Poll);
+        let ledger = status.ledger.as_ref().map(|ledger| {
+            let github =
+                if has_forge && ledger.github_tenants.is_empty() { String::new() } else { github_line(ledger) };
+            format!("\n{}{github}", ledger_line(ledger))
+        });
         let summary = summary(status, differences);
         Lines::of(&format!(
             "{}\n\n{summary}{}{}",

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::peer::HAS_REPORTS;
@@ -95,7 +95,10 @@ impl Poller {
     pub(crate) async fn run(mut self) {
         loop {
             let is_due = self.paused_until <= Instant::now() && self.repositories.iter().any(Repository::is_due);
-            if is_due && self.ledger.leads() && self.ledger.members_speak(HAS_REPORTS) {
+            let is_its_turn = is_due && self.ledger.leads();
+            if is_its_turn && !self.ledger.members_speak(HAS_REPORTS) {
+                self.repositories.iter().for_each(|repository| repository.health.failed(SubmitError::UpgradeNeeded));
+            } else if is_its_turn {
                 match self.round().await {
                     Ok(()) => self.failures = 0,
                     Err(error) => self.pause(&error),

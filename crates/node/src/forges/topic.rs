@@ -1,11 +1,11 @@
-//! The parts of a poll. Each chooses what to ask the forge, and records the answers, oldest first.
+//! The parts of a poll. Each chooses what to ask the forge, and records the answers in an order that never shows the past as the present.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use plimsoll_domain::ledger::validation::{Colour, CommitId, Label, LinePosition};
+use plimsoll_domain::ledger::validation::{Colour, CommitId, Label, LinePosition, Queue};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
@@ -109,9 +109,9 @@ async fn pull_requests(listing: &mut Listing<'_>, recorder: &Recorder<'_>, since
     Ok(())
 }
 
-/// The newest commits of the line, from its head.
+/// The newest commits of the line, from its head, and last green however old it is.
 fn commits_to_ask(state: &LocalState<'_>, polls: u64) -> Result<Vec<CommitId>, LedgerError> {
-    let Some(line) = state.queue()?.and_then(|queue| queue.line) else { return Ok(Vec::new()) };
+    let Some(Queue { line: Some(line), last_green, .. }) = state.queue()? else { return Ok(Vec::new()) };
     let (count_min, count_max) =
         if polls.is_multiple_of(DEEP_EVERY) { (DEEP_COMMITS, DEEP_COMMITS) } else { (COMMITS_MIN, COMMITS_MAX) };
     let mut commits = Vec::new();
@@ -123,6 +123,7 @@ fn commits_to_ask(state: &LocalState<'_>, polls: u64) -> Result<Vec<CommitId>, L
             break;
         }
     }
+    commits.extend(last_green.filter(|_| !has_green).map(|green| green.commit));
     Ok(commits)
 }
 
@@ -141,16 +142,22 @@ async fn checks(
             break;
         }
     }
-    // Of each commit, the newest result goes first. Otherwise an outdated success would make it green for a moment.
-    found.sort_by_key(|check| (check.result.at, check.result.id));
+    found.retain(|check| check.branch.as_ref().is_none_or(|branch| *branch == queue.settings.branch));
     for commit in commits.iter().rev() {
-        for check in found.iter().rev() {
-            if check.commit == *commit {
-                recorder.check(queue, check).await?;
-            }
+        for check in newest_with_red_first(found.iter().filter(|check| check.commit == *commit).collect()) {
+            recorder.check(queue, check).await?;
         }
     }
     failures.pop().map_or(Ok(()), |failure| Err(failure.into()))
+}
+
+/// The newest result of each check of a commit. In another order, an outdated success could make the commit green for a moment.
+fn newest_with_red_first(mut checks: Vec<&Check>) -> Vec<&Check> {
+    checks.sort_by_key(|check| check.result.order());
+    let newest: BTreeMap<_, _> = checks.into_iter().map(|check| (&check.result.check, check)).collect();
+    let mut newest: Vec<_> = newest.into_values().collect();
+    newest.sort_by_key(|check| check.result.colour == Colour::Green);
+    newest
 }
 
 async fn list_checks(
@@ -185,8 +192,11 @@ async fn deployments(
         });
     }
     found.sort_by_key(|deployment| (deployment.at, deployment.id.number));
+    // What runs goes first, so that nothing older seems to run for a moment. Environments get the order of their oldest deployments.
+    let mut running: BTreeMap<_, _> = found.iter().map(|deployment| (&deployment.environment, deployment)).collect();
+    let running: Vec<_> = found.iter().filter_map(|deployment| running.remove(&deployment.environment)).collect();
     let mut outcome = Ok(());
-    for deployment in &found {
+    for deployment in running.into_iter().chain(&found) {
         match recorder.deployment(followed, deployment).await {
             // The other environments still count.
             Err(error @ RecordError::Name) => outcome = Err(error.into()),

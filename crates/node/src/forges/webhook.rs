@@ -57,8 +57,19 @@ pub(super) struct Webhook<'a> {
     health: Arc<SourceHealth>,
 }
 
-/// Makes the configured webhooks show in the status before their first delivery.
+/// Makes the configured webhooks show in the status before their first delivery, and also the checks that no forge can report.
 pub(crate) fn register(app: &App) {
+    for followed in app.repositories.all().filter(|followed| followed.settings.forge.is_none()) {
+        let tenant = &followed.settings.tenant;
+        let has_webhook =
+            Forge::ALL.into_iter().flat_map(|forge| secrets(app, forge)).any(|(owner, _)| owner == tenant);
+        for queue in followed.queues.iter().filter(|queue| !has_webhook && !queue.settings.checks.is_empty()) {
+            let health = app.sources.get(tenant, SourceKind::Poll, queue.settings.name.as_str());
+            health.failed(
+                "no forge reports the checks of this queue: set `forge` for its repository in [[repositories]]",
+            );
+        }
+    }
     for forge in Forge::ALL {
         for (tenant, _) in secrets(app, forge) {
             app.sources.get(tenant, SourceKind::Webhook, forge.name());
@@ -82,7 +93,7 @@ impl<'a> Webhook<'a> {
     pub(super) async fn read_hub_signed(&self, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
         let signature = headers.get("x-hub-signature-256").and_then(|value| Signature::parse(value.as_bytes()));
         let signature =
-            signature.ok_or_else(|| unsigned("the header X-Hub-Signature-256 must be `sha256=` and 64 digits"))?;
+            signature.ok_or_else(|| self.unsigned("the header X-Hub-Signature-256 must be `sha256=` and 64 digits"))?;
         self.read(headers, body, |secret, body| is_signed(secret, body, &signature)).await
     }
 
@@ -93,15 +104,21 @@ impl<'a> Webhook<'a> {
         body: Body,
         is_authentic: impl Fn(&Secret, &[u8]) -> bool,
     ) -> Result<Bytes, ApiError> {
-        check_media_type(headers, MediaType::Json)?;
+        check_media_type(headers, MediaType::Json)
+            .inspect_err(|_| self.health.failed("the content type of the webhook must be application/json"))?;
         // The signature can be checked only once the body is there.
         let body = read_up_to(BODY_BYTES_MAX, self.app.requests.body_memory.of_anonymous(), headers, body).await?;
         if self.secrets.iter().any(|secret| is_authentic(secret, &body)) {
             return Ok(body);
         }
         let detail = format!("the body is not signed with the tenant's secret in {}_secrets", self.forge.name());
-        self.health.failed(&detail);
-        Err(unsigned(&detail))
+        Err(self.unsigned(&detail))
+    }
+
+    pub(super) fn unsigned(&self, detail: &str) -> ApiError {
+        self.health.failed(detail);
+        let challenge = HeaderValue::from_static("Hub-Signature realm=\"plimsoll\"");
+        ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, challenge)
     }
 
     /// Records a report about the repository that the forge calls `path`.
@@ -180,11 +197,6 @@ fn secrets(app: &App, forge: Forge) -> &[(TenantId, Secret)] {
 pub(super) fn event_name<'a>(headers: &'a HeaderMap, header: &str) -> Result<&'a str, ApiError> {
     let name = headers.get(header).ok_or_else(|| ApiError::bad_request(header, "must name the event"))?;
     Ok(name.to_str().unwrap_or_default())
-}
-
-pub(super) fn unsigned(detail: &str) -> ApiError {
-    let challenge = HeaderValue::from_static("Hub-Signature realm=\"plimsoll\"");
-    ApiError::new(Kind::Unauthenticated, detail).header(header::WWW_AUTHENTICATE, challenge)
 }
 
 impl From<RecordError> for ApiError {

@@ -71,7 +71,7 @@ problems! {
     OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority;
     OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority;
     OfDelivery: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NoSuchRoute, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, BranchNotFound, SourceUnavailable;
+        NoMajority, ClockFenced, DiskFull;
     OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
         NoMajority, OutcomeUnknown, KeyReused;
     OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,

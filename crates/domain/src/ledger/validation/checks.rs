@@ -35,7 +35,7 @@ impl CheckResult {
     }
 
     /// If nothing else tells which of two results is newer, red counts.
-    fn order(&self) -> (UnixNanos, u64, bool) {
+    pub fn order(&self) -> (UnixNanos, u64, bool) {
         (self.at, self.id, self.colour == Colour::Red)
     }
 }

@@ -16,6 +16,9 @@ use crate::forges::report;
 /// The statuses of each deployment cost a request, so the history is read only this far.
 const DEPLOYMENTS_MAX: usize = 100;
 
+/// The most deployments of one list whose statuses are read, also if an environment has had no success among them.
+const ASKED_MAX: usize = 200;
+
 /// The deployments that have changed since a time, and older ones back to the newest success of each environment.
 pub(crate) async fn list(
     listing: &mut Listing<'_>,
@@ -30,10 +33,13 @@ pub(crate) async fn list(
     deployments.sort_by_key(|deployment| Reverse(deployment.id));
     let mut found = Vec::new();
     let mut succeeded = BTreeSet::new();
-    for (newer, deployment) in deployments.iter().enumerate() {
-        if succeeded.contains(&deployment.environment) && (is_old(deployment) || newer >= DEPLOYMENTS_MAX) {
+    let mut asked = 0;
+    for deployment in &deployments {
+        let is_enough = succeeded.contains(&deployment.environment) && (is_old(deployment) || asked >= DEPLOYMENTS_MAX);
+        if is_enough || asked == ASKED_MAX {
             continue;
         }
+        asked += 1;
         let statuses: Vec<Status> =
             listing.all(&format!("/deployments/{}/statuses?per_page=100", deployment.id), identity).await?;
         for success in statuses.iter().filter_map(|status| deployment.report(status)) {

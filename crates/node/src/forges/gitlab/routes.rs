@@ -13,7 +13,7 @@ use super::proof::Proof;
 use crate::app::App;
 use crate::forges::forge::Forge;
 use crate::forges::report::Report;
-use crate::forges::webhook::{TenantPath, Webhook, unsigned};
+use crate::forges::webhook::{TenantPath, Webhook};
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
@@ -47,8 +47,8 @@ async fn post_gitlab_delivery(
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     let webhook = Webhook::of(&app, &tenant, Forge::Gitlab)?;
-    let proof =
-        Proof::of(&headers).ok_or_else(|| unsigned("the header X-Gitlab-Token or webhook-signature must be set"))?;
+    let proof = Proof::of(&headers)
+        .ok_or_else(|| webhook.unsigned("the header X-Gitlab-Token or webhook-signature must be set"))?;
     let body = webhook.read(&headers, body, |secret, body| proof.holds(secret, body)).await?;
     webhook.answer(receive(&webhook, &body).await)
 }
