@@ -38,7 +38,12 @@ fn a_queue_takes_reports_only_for_its_branch_and_only_once_its_runner_is_externa
     let commit = trunk.commit("One");
     trunk.ingest();
     let report = |trunk: &Trunk, commit: &str| {
-        send(trunk.node(), "POST", "/validation/queues/web/main/requests", &json!({"commit": commit, "colour": "green"}))
+        send(
+            trunk.node(),
+            "POST",
+            "/validation/queues/web/main/requests",
+            &json!({"commit": commit, "colour": "green"}),
+        )
     };
     assert_eq!(report(&trunk, &commit).problem(), "other-runner");
 

@@ -23,7 +23,7 @@ const WAITS_MS: Record<string, number> = {
   "/events": 50_000,
   "/cluster/leave": 120_000,
   "/validation/queues/{queue}/ingest": 15_000,
-  "/validation/queues/{queue}/reports": 15_000,
+  "/validation/queues/{queue}/requests": 15_000,
   "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish": 15_000,
 };
 

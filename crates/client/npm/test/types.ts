@@ -60,8 +60,8 @@ export async function reports(): Promise<void> {
     body: { image: "acme/web:v1.4.2", deployed_at: "2025-03-01T12:00:00Z" },
   });
   const path = { queue: "web/main" };
-  await plimsoll.post("/validation/queues/{queue}/reports", { path, body: { commit: "4f1c2e9", colour: "green" } });
+  await plimsoll.post("/validation/queues/{queue}/requests", { path, body: { commit: "4f1c2e9", colour: "green" } });
   // @ts-expect-error The verdict is missing.
-  await plimsoll.post("/validation/queues/{queue}/reports", { path, body: { commit: "4f1c2e9" } });
+  await plimsoll.post("/validation/queues/{queue}/requests", { path, body: { commit: "4f1c2e9" } });
   console.log(receipt.current, receipt.pending, receipt.warning);
 }
