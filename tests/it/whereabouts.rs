@@ -1,6 +1,7 @@
 //! Where is my change? With real nodes, real git and the command line.
 
 mod backlog;
+mod comparison;
 mod deployments;
 mod environments;
 mod repositories;

@@ -63,6 +63,7 @@ fn measure_small(table: &mut Table) {
     table.row("p99 of an answer", format!("{} ms", digits(p99_ms)));
     table.at_most("processor time of an answer", 1.0, answer_ms, "ms");
     table.row("the most memory of the node", format!("{} MiB", digits(resident_max_mib(trunk.node().process_id()))));
+    compare_releases(table, trunk.node(), &history);
     let git_ms = compare(table, &trunk, &history);
     table.at_most("processor time of an answer, against that", 0.1, answer_ms / git_ms, "");
 }
@@ -78,6 +79,7 @@ fn measure_large(table: &mut Table) {
     table.row("processor time of an answer", format!("{} ms", digits(answer_ms)));
     table.at_most("the most memory of the node", 250.0, resident_max_mib(trunk.node().process_id()), "MiB");
     compare(table, &trunk, &history);
+    compare_releases(table, trunk.node(), &history);
     // Posts take memory and processor time too, so they get a new node.
     trunk.kill_node(0);
     fs::remove_dir_all(trunk.path("node-0")).expect("the node had a directory");
@@ -178,6 +180,16 @@ fn compare(table: &mut Table, trunk: &Trunk, history: &History) -> f64 {
     let git_ms = median(taken);
     table.row("`git tag --contains`, median", format!("{} ms", digits(git_ms)));
     git_ms
+}
+
+/// Asks for all changes between the newest release and that of six minor versions before.
+fn compare_releases(table: &mut Table, node: &Node, history: &History) {
+    let newest = history.line.len() / TAG_EVERY;
+    let path = format!("/compare?from=v1.{}.0&to=v1.{newest}.0&limit=1000", newest - 6);
+    let what =
+        format!("`compare` of two releases that are {} changes apart, median", node.get(&path).json()["arrives"]);
+    let taken = (0..21).map(|_| timed(|| node.get(&path)).as_secs_f64() * 1e3).collect();
+    table.at_most(&what, 20.0, median(taken), "ms");
 }
 
 fn releases(answer: &Value) -> Vec<String> {

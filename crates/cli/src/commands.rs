@@ -17,7 +17,9 @@ use crate::options::Global;
 use crate::printer::{Notices, Printer};
 use crate::projections::{explain, export, import, mirror, post, read, watch};
 use crate::validation::{self, ValidationCommand};
-use crate::{backup, bench, dev, directives, environments, migrate, packages, repositories, serve, whereabouts};
+use crate::{
+    backup, bench, comparison, dev, directives, environments, migrate, packages, repositories, serve, whereabouts,
+};
 
 /// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
 /// come back a minute.
@@ -83,6 +85,7 @@ pub(crate) async fn ask(
 ) -> Result<(), Failure> {
     match command {
         DataCommand::Where(arguments) => whereabouts::run(client, arguments, printer).await,
+        DataCommand::Compare(arguments) => comparison::run(client, arguments, printer).await,
         DataCommand::Repositories { pages } => repositories::list(client, pages, printer).await,
         DataCommand::Deployed(arguments) => environments::deployed(client, arguments, printer).await,
         DataCommand::Environments { pages, consistency } => {

@@ -55,6 +55,11 @@ pub(crate) enum Failure {
         /// Why.
         detail: String,
     },
+    /// A deployment would take out changes that were not reverted.
+    Undoes {
+        /// Which.
+        detail: String,
+    },
     /// The change that a script waits for was closed or reverted.
     Withdrawn {
         /// Which of the two.
@@ -122,7 +127,7 @@ impl Failure {
             Self::Input(problem) => Exit::of_problem(problem),
             Self::Missing { .. } | Self::Refused { .. } | Self::Ambiguous { .. } => Exit::Refused,
             Self::Lines(exit) => *exit,
-            Self::Red { .. } | Self::Withdrawn { .. } | Self::Doubted { .. } => Exit::Conflict,
+            Self::Red { .. } | Self::Withdrawn { .. } | Self::Undoes { .. } | Self::Doubted { .. } => Exit::Conflict,
             Self::Passing { .. } | Self::NotGreen { .. } | Self::NotReached { .. } | Self::Unreachable(_) => {
                 Exit::Transient
             }
@@ -163,6 +168,7 @@ impl Failure {
             | Self::NotGreen { detail }
             | Self::NotReached { detail }
             | Self::Withdrawn { detail }
+            | Self::Undoes { detail }
             | Self::Doubted { detail }
             | Self::Ambiguous { detail } => detail.clone(),
             Self::Unreachable(unreachable) => unreachable.to_string(),
@@ -209,6 +215,9 @@ impl Failure {
             Self::NotGreen { detail } => own("not-green", "The commit has not become green in time", detail.clone()),
             Self::NotReached { detail } => {
                 own("not-reached", "The change has not reached the step in time", detail.clone())
+            }
+            Self::Undoes { detail } => {
+                own("changes-missing", "The new side lacks changes of the old one", detail.clone())
             }
             Self::Withdrawn { detail } => own("withdrawn", "The change was closed or reverted", detail.clone()),
             Self::Doubted { detail } => own("doubted", "The change may not be in the step", detail.clone()),

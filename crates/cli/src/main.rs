@@ -9,6 +9,7 @@ mod bench;
 mod checkout;
 mod cluster;
 mod commands;
+mod comparison;
 mod dev;
 mod directives;
 mod environments;

@@ -151,7 +151,7 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
 }
 
 /// Which repository is not current, and why.
-fn trouble(StaleHistory { repository, error, .. }: &StaleHistory) -> String {
+pub(crate) fn trouble(StaleHistory { repository, error, .. }: &StaleHistory) -> String {
     let repository = repository.as_deref().unwrap_or("the repository");
     match error {
         Some(error) => format!("This node cannot read {repository}: {}", error.trim_end().trim_end_matches('.')),

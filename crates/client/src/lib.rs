@@ -95,7 +95,7 @@ pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
-pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName};
+pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName, markdown_text};
 pub use plimsoll_wire as wire;
 pub use post::{PostOptions, Posted, Precondition};
 pub use projections::{CursorQuery, CursorState, PageQuery};
@@ -103,3 +103,4 @@ pub use recent_writes::Written;
 pub use retry::{Retry, RetryPolicy};
 pub use uploads::LargeFile;
 pub use validation::draw_lease_secret;
+pub use whereabouts::CompareQuery;

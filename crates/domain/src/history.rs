@@ -8,6 +8,7 @@
 //! All of it is derived and in memory. It depends only on the refs, so nodes that have fetched the same refs give the same answers.
 
 mod commits;
+mod comparison;
 mod forms;
 mod graph;
 mod links;
@@ -25,6 +26,7 @@ mod trace;
 mod version;
 
 pub use commits::{Appender, COMMITS_MAX, Commits, NewCommit, TooManyCommits};
+pub use comparison::{Change, Changes, Difference, Direction, ReportedMerges, TooFarApart};
 pub use graph::Vertex;
 pub use reach::{Doubt, Finding, Presence, Reach};
 pub use refs::{Refs, TagTarget, matches_pattern};

@@ -4,11 +4,13 @@
 //! they can learn a new convention without a migration.
 
 mod commit_ref;
+mod markdown;
 mod pull_request_name;
 mod tag_ref;
 mod version_text;
 
 pub use commit_ref::CommitRef;
+pub use markdown::markdown_text;
 pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName};
 pub use tag_ref::TagRef;
 pub use version_text::{ImageRef, commit_digits_in, tags_for};

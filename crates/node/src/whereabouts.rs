@@ -3,21 +3,27 @@
 //! - `search` finds what a text names, `change` connects that with its pull request and its commit, and `trail` follows it through a history.
 //! - `origin`, `landing`, `verdict` and `delivery` add the steps to a `report`: asked for and tracked; merged and released; validated;
 //!   packaged and running. `not_found` says why there is none.
+//! - `comparison` is the same backwards: the changes between two `sides`. `evidence` has the words of both.
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `crate::projections::artifact_index` and
 //!   `package_index`.
 //!
 //! The conventions that join these are in `plimsoll_domain::whereabouts` and `plimsoll_domain::history`.
 
 mod change;
+pub(crate) mod comparison;
+mod comparison_route;
 mod delivery;
+pub(crate) mod evidence;
 mod landing;
 pub(crate) mod lookup;
 mod not_found;
 mod origin;
 mod package_index;
 mod report;
+pub(crate) mod reported_merges;
 pub(crate) mod routes;
 mod search;
+pub(crate) mod sides;
 #[cfg(test)]
 mod tests;
 mod trail;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 use crate::cluster::ledger::{EventsArguments, LedgerCommand};
+use crate::comparison::CompareArguments;
 use crate::directives::DirectiveCommand;
 use crate::environments::{DeployedArguments, EnvironmentArguments};
 use crate::options::{ConsistencyArguments, PageArguments};
@@ -34,6 +35,18 @@ Examples:
   $ plimsoll where acme/web#7 --wait released --strict
   $ plimsoll where acme/web#7 --wait running:eu-production --timeout 30m")]
     Where(WhereArguments),
+    /// Show what a deployment would bring, and what it would undo
+    ///
+    /// A side is an environment, green, a tag, a branch or a commit, tried in this order. The prefixes environment:, tag: and branch:
+    /// choose one kind, and green:QUEUE a queue. A backport that both sides have is no difference, and neither is a change that arrives
+    /// together with its revert.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll compare production
+  $ plimsoll compare production staging
+  $ plimsoll compare v3.5.1 v3.6.0 --markdown
+  $ plimsoll compare production 4f1c2e9 --fail-if-missing --allow '#28660'")]
+    Compare(CompareArguments),
     /// List the repositories that a node follows, and whether it can read them
     ///
     /// The state is reading until the first fetch has ended, then ready or failing. Each node fetches by itself.

@@ -12,7 +12,7 @@ use super::Arguments;
 /// The names of the commands, under the headings of `--help`.
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
-    ("Changes and environments", &["where", "repositories", "deployed", "environments", "environment"]),
+    ("Changes and environments", &["where", "compare", "repositories", "deployed", "environments", "environment"]),
     ("Statuses", &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "import", "mirror"]),
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use super::message::{authorship_key, read};
+use super::message::{authorship_key, read, title_in_body};
 use super::object_id::ObjectId;
 use super::trace::{Key, Trace};
 use crate::ledger::validation::{Commit, CommitId, Label};
@@ -130,9 +130,10 @@ impl Commits {
         &self.chunks[slot as usize / CHUNK_COMMITS].records[slot as usize % CHUNK_COMMITS]
     }
 
-    pub(super) fn title(&self, slot: Slot) -> &str {
+    /// The title of a commit, and then that of its pull request if the body has it.
+    pub(super) fn titles(&self, slot: Slot) -> impl Iterator<Item = &str> {
         let (chunk, range) = self.extent(slot, 0);
-        &chunk.titles[range]
+        chunk.titles[range].split('\n')
     }
 
     pub(super) fn parents(&self, slot: Slot) -> impl Iterator<Item = Slot> {
@@ -232,6 +233,9 @@ impl Appender {
         }
         let chunk = Arc::make_mut(self.commits.chunks.last_mut().expect("one was just added if there was none"));
         chunk.titles.push_str(Label::new(title).as_str());
+        if let Some(second) = title_in_body(commit.message) {
+            chunk.titles.extend(["\n", Label::new(second).as_str()]);
+        }
         chunk.traces.extend(traces);
         let parents_end = chunk.records.last().map_or(0, |last| last.ends[1]) + small(parents.len() - parents_before);
         chunk.records.push(Record {

@@ -3,7 +3,7 @@
 //! The order is that in which a depth-first walk leaves the commits. It begins at the default branch, and takes first parents first. So the
 //! commits that the walk found through a commit lie right before it, and for one on the trunk these are all its ancestors. Dates play no part.
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::successors;
 
 use super::commits::{Commits, Record, Slot, small};
@@ -143,7 +143,11 @@ impl Graph {
     }
 
     pub(super) fn title(&self, vertex: Vertex) -> &str {
-        self.commits.title(self.places[vertex.index()].slot)
+        self.commits.titles(self.places[vertex.index()].slot).next().unwrap_or_default()
+    }
+
+    pub(super) fn title_in_body(&self, vertex: Vertex) -> Option<&str> {
+        self.commits.titles(self.places[vertex.index()].slot).nth(1)
     }
 
     pub(super) fn traces(&self, vertex: Vertex) -> &[Trace] {
@@ -208,6 +212,25 @@ impl Graph {
             }
         }
         false
+    }
+
+    /// The ancestors of exactly one of two commits, newest first. `None` if there are more than `count_max`.
+    pub(super) fn one_sided(&self, left: Vertex, right: Vertex, count_max: usize) -> Option<Vec<Vertex>> {
+        // Each commit with the side that leads to it, or `None` if both do.
+        let mut pending = BTreeMap::from([(left, Some(left)), (right, Some(right).filter(|_| left != right))]);
+        let mut found = Vec::new();
+        while pending.values().rev().any(Option::is_some)
+            && let Some((vertex, side)) = pending.pop_last()
+        {
+            found.extend(side.map(|_| vertex));
+            if found.len() > count_max {
+                return None;
+            }
+            for parent in self.parents(vertex) {
+                pending.entry(*parent).or_insert(side).take_if(|known| Some(*known) != side);
+            }
+        }
+        Some(found)
     }
 
     /// The commits that only the other parents of a merge lead to, oldest first.

@@ -28,6 +28,8 @@ pub(super) struct Links {
     pub(super) copies: Relation,
     pub(super) originals: Relation,
     pub(super) reverts: Relation,
+    /// The other way round: what each revert takes out.
+    pub(super) reverted: Relation,
     pub(super) doubts: Relation,
     /// The commits that name a number and have not merged it. A report may tell of a merge that git has no trace of.
     by_number: BTreeSet<(u32, Vertex)>,
@@ -53,6 +55,10 @@ struct Linker<'a> {
 }
 
 impl Relation {
+    pub(super) fn has(&self, vertex: Vertex, linked: Vertex) -> bool {
+        self.0.contains(&(vertex, linked))
+    }
+
     pub(super) fn of(&self, vertex: Vertex) -> impl Iterator<Item = Vertex> {
         self.0.range((vertex, Vertex(0))..=(vertex, Vertex(u32::MAX))).map(|(_, other)| *other)
     }
@@ -272,10 +278,11 @@ impl Linker<'_> {
             match effect {
                 Effect::Reverts => {
                     let is_new = self.links.reverts.0.insert((target, by));
+                    self.links.reverted.0.insert((by, target));
                     *self.all_reverts.entry(by).or_default() += usize::from(is_new);
                 }
                 Effect::Doubts => drop(self.links.doubts.0.insert((target, by))),
-                Effect::Copies if self.links.reverts.0.contains(&(target, by)) => {}
+                Effect::Copies if self.links.reverts.has(target, by) => {}
                 Effect::Copies => {
                     self.links.copies.0.insert((target, by));
                     self.links.originals.0.insert((by, target));

@@ -33,6 +33,18 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     (title, reader.traces)
 }
 
+/// The title of a pull request whose merge has it in the body, as at GitHub and GitLab.
+pub(super) fn title_in_body(message: &str) -> Option<&str> {
+    let (title, body) = first_line(message);
+    let has_none = Wrapper::of(title, References(None))?.title.is_none();
+    Some(first_line(body).0).filter(|line| has_none && !line.is_empty() && !line.starts_with(['#', '*']))
+}
+
+/// The title without a forge's words around it, and without `(#7)` after it.
+pub(super) fn plain_summary(title: &str) -> &str {
+    without_groups(Wrapper::of(title, References(None)).and_then(|wrapper| wrapper.title).unwrap_or(title))
+}
+
 /// Every key under which a revert could quote this title.
 pub(super) fn title_keys(title: &str) -> impl Iterator<Item = Key> {
     let inner = Wrapper::of(title, References(None)).and_then(|wrapper| wrapper.title);

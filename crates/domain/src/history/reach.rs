@@ -90,16 +90,35 @@ type Effects = BTreeMap<Vertex, Effect>;
 /// The regions with each set of events. There are several only if the order of merges decides whether a revert holds.
 type ByEvents = BTreeMap<Vec<u64>, Vec<usize>>;
 
+/// The commits that a change consists of.
+pub(super) struct Traced {
+    pub(super) origin: Vertex,
+    /// The commit that has all parts before their merge.
+    pub(super) head: Option<Vertex>,
+    /// Sorted.
+    pub(super) parts: Vec<Vertex>,
+    /// Commits that act on the whole change, and that the links lack.
+    pub(super) named: Vec<(Vertex, Effect)>,
+}
+
+impl Traced {
+    /// Whether any commit copies or reverts it, or may do that.
+    pub(super) fn is_linked(&self, links: &Links) -> bool {
+        self.parts.iter().any(|part| !effects(links, *part, &self.named).is_empty())
+    }
+
+    /// What a [`Reach`] finds for a change that is not linked.
+    pub(super) fn by_ancestry(&self, graph: &Graph, at: Vertex) -> Finding {
+        let cause = self.head.into_iter().chain([self.origin]).find(|whole| graph.is_ancestor(*whole, at));
+        let presence = if cause.is_some() { Presence::Present } else { Presence::Absent };
+        Finding { presence, cause, has_original: cause.is_some() && graph.is_ancestor(self.origin, at), doubt: None }
+    }
+}
+
 impl Reach {
-    /// `named` are commits that act on the whole change, and that `links` lacks. `head` has all parts before their merge.
-    pub(super) fn new(
-        graph: &Graph,
-        links: &Links,
-        origin: Vertex,
-        head: Option<Vertex>,
-        parts: &[Vertex],
-        named: &[(Vertex, Effect)],
-    ) -> Self {
+    pub(super) fn new(graph: &Graph, links: &Links, traced: &Traced) -> Self {
+        let (origin, head) = (traced.origin, traced.head);
+        let (parts, named) = (&traced.parts[..], &traced.named);
         let of_parts =
             |parts: &[Vertex]| parts.iter().map(|part| effects(links, *part, named)).collect::<BTreeSet<_>>();
         // Parts with the same copies and reverts share a bit.

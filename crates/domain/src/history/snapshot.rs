@@ -6,9 +6,10 @@ use std::iter::successors;
 use super::commits::Commits;
 use super::graph::{Graph, Vertex};
 use super::links::{Links, in_a_row};
+use super::message::plain_summary;
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
-use super::reach::Reach;
+use super::reach::{Reach, Traced};
 use super::refs::Refs;
 use super::releases::{Release, Releases};
 use super::trace::Number;
@@ -18,9 +19,9 @@ use crate::timestamp::UnixNanos;
 /// It never changes. A [`Vertex`] has a meaning only in the history that it came from.
 #[derive(Default)]
 pub struct History {
-    graph: Graph,
-    numbers: Numbers,
-    links: Links,
+    pub(super) graph: Graph,
+    pub(super) numbers: Numbers,
+    pub(super) links: Links,
     releases: Releases,
     default_branch: Option<String>,
     branches: BTreeMap<String, Vertex>,
@@ -117,6 +118,11 @@ impl History {
         self.graph.title(commit)
     }
 
+    /// The title as the author of a pull request has written it: without its number, and without the words of the forge around it.
+    pub fn summary(&self, commit: Vertex) -> &str {
+        self.graph.title_in_body(commit).unwrap_or_else(|| plain_summary(self.title(commit)))
+    }
+
     pub fn committed_at(&self, commit: Vertex) -> UnixNanos {
         self.graph.record(commit).committed_at()
     }
@@ -172,12 +178,20 @@ impl History {
     }
 
     pub fn follow_commit(&self, commit: Vertex) -> Reach {
-        Reach::new(&self.graph, &self.links, commit, None, &self.links.parts(&self.graph, commit), &[])
+        Reach::new(&self.graph, &self.links, &self.trace(commit, None))
     }
 
     /// `merge` is what a forge has reported, or else [`History::merge_of`].
     pub fn follow_pull_request(&self, number: Number, merge: Vertex) -> Reach {
+        Reach::new(&self.graph, &self.links, &self.trace(merge, Some(number)))
+    }
+
+    /// A commit, or with a number the whole pull request that it has merged.
+    pub(super) fn trace(&self, merge: Vertex, number: Option<Number>) -> Traced {
         let Self { graph, numbers, links, .. } = self;
+        let Some(number) = number else {
+            return Traced { origin: merge, head: None, parts: links.parts(graph, merge), named: Vec::new() };
+        };
         let named =
             if self.merge_of(number) == Some(merge) { Vec::new() } else { links.naming(graph, numbers, number, merge) };
         let row = in_a_row(graph, numbers, merge);
@@ -188,7 +202,7 @@ impl History {
             [_, head] if row.len() == 1 && !graph.is_on_trunk(*head) => Some(*head),
             _ => None,
         };
-        Reach::new(graph, links, merge, head, &parts, &named)
+        Traced { origin: merge, head, parts, named }
     }
 }
 

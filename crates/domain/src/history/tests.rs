@@ -1,6 +1,7 @@
 //! Histories that are written by hand or at random, and what they contain.
 
 mod changes;
+mod comparison;
 mod model;
 mod releases;
 

@@ -19,7 +19,7 @@ pub(super) fn sort(environments: &mut [Environment], configured: &ConfiguredEnvi
 }
 
 /// The names of those that come before an environment, nearest first. `staging` also stands for a forge's `acme/web/staging`.
-fn predecessors(
+pub(super) fn predecessors(
     environment: &Environment,
     configured: &ConfiguredEnvironments,
     tenant: &TenantId,

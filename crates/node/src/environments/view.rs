@@ -123,6 +123,12 @@ impl<'a> Environments<'a> {
         Ok(all)
     }
 
+    /// The names that `after` leads to from an environment, nearest first.
+    pub(crate) fn configured_before(&self, name: &str) -> Result<Vec<EnvironmentName>, LedgerError> {
+        let environment = EnvironmentName::parse(name).map_or(Ok(None), |name| self.get(&name))?;
+        Ok(environment.map(|one| order::predecessors(&one, self.configured, self.tenant)).unwrap_or_default())
+    }
+
     /// The deployments before a place, newest first.
     pub(crate) fn history(
         &self,
@@ -192,7 +198,7 @@ impl<'a> Environments<'a> {
     }
 
     /// A forge can record a wrong commit. So its `acme/web/production` is hidden while a job or a URL reports `acme/web` in `production`.
-    fn is_hidden(&self, environment: &Environment) -> Result<bool, LedgerError> {
+    pub(crate) fn is_hidden(&self, environment: &Environment) -> Result<bool, LedgerError> {
         let name = environment.current.source().is_forge().then(|| short_name(environment)).flatten();
         let Some(other) = name.map(|name| self.get(&name)).transpose()?.flatten() else { return Ok(false) };
         let followed = |one: &Environment| self.repositories.named(self.tenant, &repository_of(one)?);

@@ -16,6 +16,7 @@ const LIMIT_MAX: usize = 1_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum List {
     Commits,
+    Comparison,
     Deployments,
     Directives,
     DirectiveTree,
@@ -35,6 +36,7 @@ impl List {
     const fn letter(self) -> char {
         match self {
             Self::Commits => 'c',
+            Self::Comparison => 'm',
             Self::Deployments => 'y',
             Self::Directives => 'd',
             Self::DirectiveTree => 't',

@@ -8,9 +8,9 @@ use plimsoll_wire::http::v1::StepKind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answer;
 use super::lookup::{Lookup, LookupError};
 use super::not_found;
+use super::{answer, comparison_route};
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::documented_problems::OfLedgerRead;
@@ -19,7 +19,7 @@ use crate::http::extract::{Query, any_text, parameters, wants_latest};
 use crate::http::ledger::{Reading, age_of, ledger_of};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(get_where))
+    OpenApiRouter::new().routes(routes!(get_where)).routes(routes!(comparison_route::get_comparison))
 }
 
 parameters! {
@@ -67,7 +67,7 @@ async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
 }
 
 /// A cluster that has no ledger still has artifacts.
-async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> {
+pub(super) async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> {
     if app.ledger.as_ref().is_none_or(|ledger| ledger.id().is_some()) {
         return Reading::begin(app, &head.headers).await;
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::history::{Doubt, Finding, History, Presence, Reach, Vertex};
+use plimsoll_domain::history::{Finding, History, Reach};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -11,6 +11,7 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
 use super::change::{Change, number_of};
+use super::evidence::{doubt, evidence};
 use super::lookup::Lookup;
 use crate::repositories::followed::{Followed, View};
 
@@ -72,11 +73,7 @@ impl<'a> Trail<'a> {
     }
 
     pub(super) fn add_doubt(&self, step: &mut WhereStep, finding: Finding) {
-        step.doubt = finding.doubt.map(|doubt| match doubt {
-            Doubt::MayBeReverted(by) => format!("may be reverted by {}", self.name(by)),
-            Doubt::PartlyReverted(by) => format!("partly reverted by {}", self.name(by)),
-            Doubt::PartlyCopied(by) => format!("partly copied by {}", self.name(by)),
-        });
+        step.doubt = doubt(&self.history, finding);
         if let Some(doubt) = &step.doubt {
             step.message = format!("{} ({doubt})", step.message);
         }
@@ -84,38 +81,7 @@ impl<'a> Trail<'a> {
 
     /// `None` if the change itself is the cause.
     pub(super) fn evidence(&self, finding: Finding) -> Option<Evidence> {
-        let cause =
-            finding.cause.filter(|cause| self.history.with_merges(*cause).all(|one| one != self.reach.origin))?;
-        let (kind, words) = match (finding.presence, finding.has_original) {
-            (Presence::Absent, _) => return None,
-            (Presence::Reverted, _) => (EvidenceKind::Revert, "reverted by"),
-            (Presence::Present, false) if !self.history.is_in_default_branch(cause) => {
-                (EvidenceKind::Backport, "as backport")
-            }
-            (Presence::Present, false) => (EvidenceKind::Copy, "as"),
-            (Presence::Present, true)
-                if self.history.is_ancestor(self.reach.origin, cause) && finding.doubt.is_none() =>
-            {
-                (EvidenceKind::Copy, "reapplied by")
-            }
-            (Presence::Present, true) => return None,
-        };
-        Some(Evidence {
-            kind: kind.to_string(),
-            commit: self.history.id(cause).to_string(),
-            pull_request: self.pull_request(cause),
-            message: format!("{words} {}", self.name(cause)),
-        })
-    }
-
-    /// A merge further out would be that of a whole release.
-    fn pull_request(&self, commit: Vertex) -> Option<String> {
-        let number = self.history.with_merges(commit).take(2).find_map(|one| self.history.merged_with(one));
-        number.map(|number| number.to_string())
-    }
-
-    fn name(&self, commit: Vertex) -> String {
-        self.pull_request(commit).unwrap_or_else(|| self.history.id(commit).short().to_owned())
+        evidence(&self.history, self.reach.origin, finding)
     }
 }
 

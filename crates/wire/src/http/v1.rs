@@ -5,6 +5,7 @@
 
 mod backup;
 mod cluster;
+mod comparison;
 mod directives;
 mod environments;
 mod ledger;
@@ -25,6 +26,7 @@ use utoipa::ToSchema;
 
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
 pub use cluster::{ClusterMember, ClusterStatus};
+pub use comparison::{ComparedChange, Comparison, ComparisonSide};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,
     DirectiveWritten, Hunk, HunkLine, LinePart, PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
@@ -46,9 +48,9 @@ pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
 pub use repositories::{Repository, RepositoryPage};
 use states::typed_fields;
 pub use states::{
-    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, EvidenceKind, LedgerState,
-    MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState, RefReason, RepositoryState, RequestState,
-    RunnerKind, SourceKind, StepKind, StepState, Strategy, WaitKind,
+    ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,
+    LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState, RefReason,
+    RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy, WaitKind,
 };
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,

@@ -6,7 +6,9 @@ use proptest::prelude::*;
 
 use super::super::Doubt;
 use super::super::graph::Graph;
+use super::comparison::Reported;
 use super::{Commits, History, Presence, Repository, finding, id, vertex};
+use crate::history::{Changes, Direction};
 
 const BRANCHES: [&str; 4] = ["main", "a", "b", "c"];
 
@@ -241,6 +243,48 @@ proptest! {
     fn a_commit_contains_a_pull_request_if_it_has_its_files(steps in steps()) {
         let model = Model::of(&steps);
         model.check_pull_requests(&History::new(model.read(), &model.repository.refs, &[], &[]))?;
+    }
+
+    #[test]
+    fn a_comparison_lists_the_changes_whose_files_are_on_one_side_only(mut steps in steps(), from in 0..64_usize) {
+        // Then each change is one commit and one file, and each copy names its original.
+        for step in &mut steps {
+            match step.action {
+                Action::PullRequest => step.action = Action::Merge,
+                Action::PickWithoutTrailer => step.action = Action::Pick,
+                _ => {}
+            }
+        }
+        let model = Model::of(&steps);
+        let history = &History::new(model.read(), &model.repository.refs, &[], &[]);
+        let from = from % model.files.len();
+        for (to, files) in model.files.iter().enumerate() {
+            let found = Changes { history, reports: &Reported(&[]) }.between(vertex(history, from), vertex(history, to)).unwrap();
+            let mut listed = Vec::from_iter(found.iter().map(|one| (history.summary(one.change.commit).to_owned(), one.direction == Direction::Arrives)));
+            let mut expected = Vec::from_iter(members(files ^ model.files[from]).map(|file| (format!("Add file{file}"), files >> file & 1 == 1)));
+            listed.sort();
+            expected.sort();
+            prop_assert_eq!(listed, expected, "from {} to {}\n{}", from, to, model.describe());
+        }
+    }
+
+    #[test]
+    fn a_change_is_listed_exactly_if_one_side_contains_it(steps in steps(), from in 0..64_usize) {
+        let model = Model::of(&steps);
+        let history = &History::new(model.read(), &model.repository.refs, &[], &[]);
+        let changes = Changes { history, reports: &Reported(&[]) };
+        let commits = Vec::from_iter((0..model.files.len()).map(|commit| vertex(history, commit)));
+        let all = BTreeSet::from_iter(commits.iter().flat_map(|head| changes.latest(*head, 64)));
+        let reaches = Vec::from_iter(all.iter().map(|change| (*change, changes.follow(*change))));
+        let from = from % commits.len();
+        for to in 0..commits.len() {
+            let has = |reach, side| finding(history, reach, side).presence == Presence::Present;
+            let differing = reaches.iter().filter(|(_, reach)| has(reach, from) != has(reach, to));
+            let expected = BTreeSet::from_iter(differing.map(|(change, reach)| (*change, has(reach, to))));
+            let found = changes.between(commits[from], commits[to]).unwrap();
+            let listed = BTreeSet::from_iter(found.iter().map(|one| (one.change, one.direction == Direction::Arrives)));
+            prop_assert_eq!(listed, expected, "from {} to {}\n{}", from, to, model.describe());
+        }
     }
 
     #[test]

@@ -79,6 +79,21 @@ open_enums! {
     EvidenceKind {
         Backport = "backport", Copy = "copy", Revert = "revert",
     }
+    /// What names one side of a comparison.
+    SideKind {
+        Environment = "environment", Tag = "tag", Branch = "branch", Commit = "commit", Green = "green",
+    }
+
+    /// Whether the new side of a comparison has a change, or the old one.
+    Direction {
+        Arrives = "arrives", Leaves = "leaves",
+    }
+
+    /// Why a change leaves.
+    LeaveReason {
+        Reverted = "reverted", Missing = "missing",
+    }
+
     /// Whether a node can read a repository that it follows.
     RepositoryState {
         Reading = "reading", Ready = "ready", Failing = "failing",

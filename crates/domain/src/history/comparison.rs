@@ -1,0 +1,163 @@
+//! What two commits differ in: the changes that one contains, and the other does not.
+//!
+//! Only the commits that lie on one side alone can make a difference. Each stands for a change: its own, or the one that it copies or
+//! reverts. Whether a side contains that change is then asked as for `where`.
+
+use std::collections::BTreeSet;
+
+use thiserror::Error;
+
+use super::graph::Vertex;
+use super::links::Effect;
+use super::reach::{Finding, Presence, Reach};
+use super::snapshot::History;
+use super::trace::Number;
+use crate::ledger::validation::CommitId;
+
+/// The most commits that lie on one side only. Two releases of Linux are some 15,000 apart.
+const COMMITS_APART_MAX: usize = 100_000;
+
+/// The merges that a forge has reported. They count where a message has no number, as after a rebase.
+pub trait ReportedMerges {
+    fn number_of(&self, commit: &CommitId) -> Option<Number>;
+
+    fn commit_of(&self, number: Number) -> Option<CommitId>;
+}
+
+/// A pull request with its merge, or a commit that has none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Change {
+    pub commit: Vertex,
+    pub number: Option<Number>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Direction {
+    Arrives,
+    /// It leaves, as the new side has reverted it.
+    Reverted,
+    /// It leaves, as the new side has never had it.
+    Missing,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Difference {
+    pub change: Change,
+    pub direction: Direction,
+    /// What the old and the new side have of it.
+    pub findings: [Finding; 2],
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("the two are over {COMMITS_APART_MAX} commits apart, which is the limit")]
+pub struct TooFarApart;
+
+/// The changes of one history.
+pub struct Changes<'a, Reports> {
+    pub history: &'a History,
+    pub reports: &'a Reports,
+}
+
+impl<Reports: ReportedMerges> Changes<'_, Reports> {
+    /// Those that arrive, and then those that leave, each oldest first.
+    pub fn between(&self, from: Vertex, to: Vertex) -> Result<Vec<Difference>, TooFarApart> {
+        let one_sided = self.history.graph.one_sided(from, to, COMMITS_APART_MAX).ok_or(TooFarApart)?;
+        let difference = |change| {
+            let findings = self.findings(change, [from, to]);
+            let direction = match findings.map(|finding| finding.presence) {
+                [Presence::Absent | Presence::Reverted, Presence::Present] => Direction::Arrives,
+                [Presence::Present, Presence::Reverted] => Direction::Reverted,
+                [Presence::Present, Presence::Absent] => Direction::Missing,
+                _ => return None,
+            };
+            Some(Difference { change, direction, findings })
+        };
+        let mut differences: Vec<_> = self.behind(one_sided).into_iter().filter_map(difference).collect();
+        let time = |one: &Difference| self.history.committed_at(one.change.commit);
+        differences.sort_by_key(|one| (one.direction != Direction::Arrives, time(one)));
+        Ok(differences)
+    }
+
+    /// The changes that the latest commits of a first-parent line have brought, copied or reverted, newest first.
+    pub fn latest(&self, head: Vertex, count: usize) -> Vec<Change> {
+        let graph = &self.history.graph;
+        let commits =
+            graph.line(head).take(count).flat_map(|commit| [commit].into_iter().chain(graph.brought_in(commit)));
+        self.behind(commits.take(COMMITS_APART_MAX).collect()).into_iter().rev().take(count).collect()
+    }
+
+    pub fn follow(&self, Change { commit, number }: Change) -> Reach {
+        match number {
+            Some(number) => self.history.follow_pull_request(number, commit),
+            None => self.history.follow_commit(commit),
+        }
+    }
+
+    /// Most changes are never copied or reverted, and need no pass over the graph.
+    fn findings(&self, change: Change, sides: [Vertex; 2]) -> [Finding; 2] {
+        let traced = self.history.trace(change.commit, change.number);
+        if traced.is_linked(&self.history.links) {
+            let reach = self.follow(change);
+            sides.map(|side| reach.at(side))
+        } else {
+            sides.map(|side| traced.by_ancestry(&self.history.graph, side))
+        }
+    }
+
+    /// The changes that some commits stand for.
+    fn behind(&self, mut pending: Vec<Vertex>) -> BTreeSet<Change> {
+        let History { graph, links, .. } = self.history;
+        let mut seen = BTreeSet::new();
+        let mut changes = BTreeSet::new();
+        while let Some(commit) = pending.pop() {
+            if !seen.insert(commit) {
+                continue;
+            }
+            let targets = self.targets(commit);
+            if graph.is_merge(commit) {
+                // Its commits may have reached the other side in another way.
+                pending.extend(self.claimed_by(commit).into_iter().flat_map(|_| links.parts(graph, commit)));
+            } else if self.is_original(commit, &targets) {
+                let change = self.change_of(commit);
+                // The commits of a backport need not say that they are copies, if its merge does.
+                let of_merge = self.targets(change.commit);
+                changes.extend(self.is_original(change.commit, &of_merge).then_some(change));
+                pending.extend(of_merge);
+            }
+            pending.extend(targets);
+        }
+        changes
+    }
+
+    /// The commits that a commit copies or reverts.
+    fn targets(&self, commit: Vertex) -> Vec<Vertex> {
+        let History { graph, numbers, links, .. } = self.history;
+        let named = graph.traces(commit).iter().filter_map(|trace| numbers.own(trace.target));
+        let only_reported = named.filter(|number| self.history.merge_of(*number).is_none()).filter_map(|number| {
+            let merge = graph.vertex_of(&self.reports.commit_of(number)?)?;
+            let acts = |(by, effect): &(Vertex, Effect)| *by == commit && *effect != Effect::Doubts;
+            links.naming(graph, numbers, number, merge).iter().any(acts).then_some(merge)
+        });
+        links.originals.of(commit).chain(links.reverted.of(commit)).chain(only_reported).collect()
+    }
+
+    /// Of commits that are copies of each other, the first in the graph is the original: that on the default branch, if one is.
+    fn is_original(&self, commit: Vertex, targets: &[Vertex]) -> bool {
+        targets.iter().all(|target| commit < *target && self.history.links.copies.has(commit, *target))
+    }
+
+    /// The innermost pull request that has brought a commit in.
+    fn change_of(&self, commit: Vertex) -> Change {
+        let pull_request = self.history.with_merges(commit).find_map(|one| self.claimed_by(one));
+        pull_request.unwrap_or(Change { commit, number: None })
+    }
+
+    fn claimed_by(&self, commit: Vertex) -> Option<Change> {
+        match self.history.merged_with(commit) {
+            Some(number) => Some(Change { commit: self.history.merge_of(number)?, number: Some(number) }),
+            None => {
+                self.reports.number_of(&self.history.id(commit)).map(|number| Change { commit, number: Some(number) })
+            }
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! What is in a deployment: the changes between two commits of one repository.
+
+use std::panic::resume_unwind;
+use std::sync::Arc;
+
+use plimsoll_domain::history::{Change, Difference, Direction, History, TooFarApart, Vertex};
+use plimsoll_domain::ledger::packages::Subject;
+use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
+use thiserror::Error;
+
+use super::evidence::{doubt, evidence};
+use super::package_index::Source;
+use super::reported_merges::with_changes;
+use super::verdict::validation;
+use crate::repositories::all::Repositories;
+use crate::repositories::followed::Followed;
+
+/// A smaller history is compared without another thread, which also keeps a simulation deterministic.
+const INLINE_COMMITS_MAX: usize = 2_000;
+
+/// A repository with its history at one time. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Comparer {
+    pub(crate) repository: Arc<Followed>,
+    pub(crate) history: Arc<History>,
+}
+
+#[derive(Debug, Error)]
+pub(crate) enum CompareError {
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    #[error(transparent)]
+    TooFarApart(#[from] TooFarApart),
+}
+
+impl Comparer {
+    /// The commit that the subject of a deployment names, if it is one of this repository.
+    pub(crate) fn commit_of(&self, repositories: &Repositories, subject: &Subject) -> Option<Vertex> {
+        let Self { repository, history } = self;
+        let is_own = |name: &RepositoryName| {
+            repositories.named(&repository.settings.tenant, name).is_some_and(|named| Arc::ptr_eq(named, repository))
+        };
+        let commit = match Source::of(subject.as_str())? {
+            Source::Commit(commit)
+                if commit.named().is_some_and(is_own) || commit.may_be_in(repository.name.as_ref()) =>
+            {
+                history.find(commit.digits())
+            }
+            Source::Tag(tag) if is_own(&tag.repository) => history.find(history.tagged(&tag.tag)?.as_str()),
+            _ => None,
+        };
+        commit.filter(|commit| !history.is_stub(*commit))
+    }
+
+    /// Those that arrive, and then those that leave, each oldest first.
+    pub(crate) async fn between(
+        &self,
+        ledger: &Ledger,
+        from: Vertex,
+        to: Vertex,
+    ) -> Result<Vec<Difference>, CompareError> {
+        let (Self { repository, history }, ledger) = (self.clone(), ledger.clone());
+        let compare = move || Ok(with_changes(&ledger, &repository, &history, |changes| changes.between(from, to))??);
+        if self.history.commit_count() < INLINE_COMMITS_MAX {
+            return compare();
+        }
+        // A blocking task is cancelled only when the runtime ends.
+        let compared = tokio::task::spawn_blocking(compare).await;
+        compared.map_err(|error| error.try_into_panic().map_or(LedgerError::Closed, |panic| resume_unwind(panic)))?
+    }
+
+    pub(crate) async fn describe(
+        &self,
+        Difference { change, direction, findings: [old, new] }: Difference,
+    ) -> Result<ComparedChange, LedgerError> {
+        let history = &self.history;
+        let (shown_direction, reason, decisive) = match direction {
+            Direction::Arrives => (v1::Direction::Arrives, None, new),
+            Direction::Reverted => (v1::Direction::Leaves, Some(LeaveReason::Reverted), new),
+            Direction::Missing => (v1::Direction::Leaves, Some(LeaveReason::Missing), old),
+        };
+        let validation =
+            if reason.is_none() { self.validation(new.cause.unwrap_or(change.commit)).await? } else { None };
+        Ok(ComparedChange {
+            of: self.name_of(change),
+            direction: shown_direction.to_string(),
+            reason: reason.map(|reason| reason.to_string()),
+            title: history.summary(change.commit).to_owned(),
+            pull_request: change.number.map(|number| number.to_string()),
+            commit: history.id(change.commit).to_string(),
+            at: history.committed_at(change.commit).to_text(),
+            on_default_branch: history.is_in_default_branch(change.commit),
+            validation: validation.map(|state| state.to_string()),
+            evidence: evidence(history, change.commit, decisive),
+            doubt: doubt(history, new).or_else(|| doubt(history, old)),
+        })
+    }
+
+    /// The name under which `where` finds a change.
+    pub(crate) fn name_of(&self, Change { commit, number }: Change) -> String {
+        match (&self.repository.name, number) {
+            (Some(repository), Some(number)) => format!("{repository}#{}", number.value),
+            (repository, _) => CommitRef::new(repository.clone(), &self.history.id(commit)).to_string(),
+        }
+    }
+
+    /// The state of a commit in the first queue that has it.
+    pub(crate) async fn validation(&self, commit: Vertex) -> Result<Option<StepState>, LedgerError> {
+        let id = self.history.id(commit);
+        for queue in &self.repository.queues {
+            let found =
+                queue.read(|state| state.location(&id)?.map_or(Ok(None), |at| validation(queue, state, at.position)));
+            if let Some(found) = found.await? {
+                return Ok(Some(found.state));
+            }
+        }
+        Ok(None)
+    }
+}

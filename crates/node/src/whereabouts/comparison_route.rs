@@ -1,0 +1,196 @@
+//! `GET /compare`.
+
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::response::Response;
+use futures_util::future::join_all;
+use http::request::Parts;
+use plimsoll_domain::history::Direction;
+use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
+use plimsoll_wire::problem::Kind;
+use tokio::time::Instant;
+
+use super::comparison::{CompareError, Comparer};
+use super::report::stale;
+use super::routes::begin;
+use super::sides::{Side, Sides, split_kind};
+use crate::app::App;
+use crate::environments::view::Environments;
+use crate::http::documented_problems::OfLedgerRead;
+use crate::http::error::{ApiError, invalid};
+use crate::http::extract::{Query, parameters};
+use crate::http::ledger::Reading;
+use crate::http::page::{self, List, Paging};
+use crate::repositories::followed::{Followed, WAIT_MAX};
+
+parameters! {
+    pub(super) struct Compared in Query {
+        /// The old side: an environment, `green`, a tag, a branch or a commit, tried in this order. The prefixes `environment:`, `tag:`
+        /// and `branch:` choose one kind, and `green:QUEUE` a queue.
+        #[param(min_length = 1, example = "production")]
+        from: String = name,
+        /// The new side. The default is what comes before an environment: another one, last green, or the default branch.
+        #[param(min_length = 1, example = "staging")]
+        to: Option<String> = name,
+        /// The repository, if several have both sides.
+        #[param(min_length = 1)]
+        repository: Option<String> = name,
+    }
+}
+
+fn name(text: &str) -> Result<String, &'static str> {
+    Some(text.trim()).filter(|name| !name.is_empty()).map(str::to_owned).ok_or("must not be empty")
+}
+
+/// Compare two environments, tags, branches or commits
+///
+/// A change is listed exactly if one side contains it and the other does not. So a backport that both sides have is no difference, and
+/// neither is a change that arrives together with its revert. The node answers from its own data, also while it is cut off.
+#[utoipa::path(
+    get,
+    path = "/compare",
+    tag = "where",
+    params(Compared, Paging, Reading),
+    responses((status = 200, description = "A page of the changes.", body = v1::Comparison), OfLedgerRead),
+)]
+pub(super) async fn get_comparison(app: App, head: Parts) -> Result<Response, ApiError> {
+    let reading = begin(&app, &head).await?;
+    let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
+    let search = Search { app: &app, environments: app.environments(&reading.ledger, &reading.tenant)?, asked: &asked };
+    let (comparer, mut sides) =
+        search.run(candidates(&app, &reading, &asked)?).await.map_err(|error| reading.aged(error))?;
+    // An environment may have moved on since the first page.
+    let position = |text: &str| {
+        let mut parts = text.split(' ');
+        for side in &mut sides {
+            side.commit = comparer.history.find(parts.next()?)?;
+        }
+        parts.next()?.parse::<usize>().ok()
+    };
+    let start = paging.after(List::Comparison, position)?.unwrap_or_default();
+    let differences = comparer.between(reading.ledger.ledger(), sides[0].commit, sides[1].commit).await?;
+    let mut items = Vec::new();
+    for difference in differences.iter().skip(start).take(paging.limit()) {
+        items.push(comparer.describe(*difference).await?);
+    }
+    let [from, to] = sides.map(|side| side.to_json(&comparer));
+    let end = start + items.len();
+    let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count();
+    Ok(reading.answer(&v1::Comparison {
+        repository: comparer.repository.name.as_ref().map(ToString::to_string),
+        next: (end < differences.len())
+            .then(|| page::encode(List::Comparison, &format!("{} {} {end}", from.commit, to.commit))),
+        from,
+        to,
+        arrives: arrives as u64,
+        leaves: (differences.len() - arrives) as u64,
+        items,
+        stale_history: stale(&comparer.repository),
+    }))
+}
+
+fn candidates<'a>(app: &'a App, reading: &Reading, asked: &Compared) -> Result<&'a [Arc<Followed>], ApiError> {
+    let Some(name) = &asked.repository else { return Ok(app.repositories.of(&reading.tenant)) };
+    let named = app.repositories.named(&reading.tenant, &RepositoryName::new(name)).map(slice::from_ref);
+    named.ok_or_else(|| {
+        ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
+    })
+}
+
+/// Looks for the one repository that has both sides.
+struct Search<'a> {
+    app: &'a App,
+    environments: Environments<'a>,
+    asked: &'a Compared,
+}
+
+type Found = (Comparer, [Side; 2]);
+
+impl Search<'_> {
+    async fn run(&self, candidates: &[Arc<Followed>]) -> Result<Found, ApiError> {
+        let deadline = Instant::now() + WAIT_MAX;
+        if let Ok(found) = self.as_fetched(candidates, deadline).await? {
+            return Ok(found);
+        }
+        join_all(candidates.iter().map(|repository| repository.fetch_missing(deadline))).await;
+        // Read before the history, as the first reading may end in between.
+        let unread = candidates
+            .iter()
+            .map(|repository| repository.status())
+            .find(|status| status.state != RepositoryState::Ready);
+        self.as_fetched(candidates, deadline).await?.map_err(|cause| match unread.map(|status| status.error) {
+            None => ApiError::new(Kind::NotFound, cause),
+            Some(Some(error)) => {
+                ApiError::new(Kind::NotFound, format!("{cause}. A repository cannot be read: {error}"))
+            }
+            Some(None) => ApiError::new(Kind::NotReady, "this node is still reading the history")
+                .retry_after(Duration::from_secs(1)),
+        })
+    }
+
+    /// The inner error says what is not found.
+    async fn as_fetched(
+        &self,
+        candidates: &[Arc<Followed>],
+        deadline: Instant,
+    ) -> Result<Result<Found, String>, ApiError> {
+        let mut found = None;
+        let mut cause = None;
+        for repository in candidates {
+            let comparer =
+                Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
+            let sides =
+                Sides { comparer: &comparer, repositories: &self.app.repositories, environments: &self.environments };
+            let Some(from) = sides.find(&self.asked.from).await? else {
+                cause.get_or_insert(why_unknown(&sides, &self.asked.from)?);
+                continue;
+            };
+            let to = match &self.asked.to {
+                Some(text) => sides.find(text).await?.ok_or(why_unknown(&sides, text)?),
+                None => {
+                    let upstream = sides.upstream_of(&from, &sides.all_environments().await?).await?;
+                    upstream.ok_or_else(|| format!("nothing comes before {}: name the other side", from.name))
+                }
+            };
+            match to {
+                Ok(_) if found.is_some() => {
+                    return Err(invalid("repository", "must be given, as several have both sides"));
+                }
+                Ok(to) => found = Some((comparer, [from, to])),
+                Err(unknown) => cause = Some(unknown),
+            }
+        }
+        Ok(found.ok_or_else(|| {
+            cause.unwrap_or_else(|| "no repository is followed: add one to `[[repositories]]`".to_owned())
+        }))
+    }
+}
+
+fn why_unknown(sides: &Sides<'_>, text: &str) -> Result<String, ApiError> {
+    let (kind, name) = split_kind(text);
+    Ok(match (kind, sides.environments_named(name)?.first()) {
+        (None | Some(SideKind::Environment), Some(environment)) => {
+            format!(
+                "{} runs {}, which is no known commit of the repository",
+                environment.name, environment.current.subject
+            )
+        }
+        _ if kind == Some(SideKind::Green) || text == "green" => {
+            "no such queue of the repository has a green commit".to_owned()
+        }
+        (Some(kind), _) => format!("there is no {kind} {name}"),
+        (None, None) => format!("there is no environment, tag, branch or commit {name}"),
+    })
+}
+
+impl From<CompareError> for ApiError {
+    fn from(error: CompareError) -> Self {
+        match error {
+            CompareError::Ledger(error) => error.into(),
+            CompareError::TooFarApart(limit) => Self::new(Kind::InvalidField, limit.to_string()).in_field("to"),
+        }
+    }
+}

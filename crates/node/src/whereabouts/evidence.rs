@@ -1,0 +1,42 @@
+//! Puts into words why a commit has a change, or has not.
+
+use plimsoll_domain::history::{Doubt, Finding, History, Presence, Vertex};
+use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
+
+/// `origin` is the commit of the change. `None` if that itself is the cause.
+pub(crate) fn evidence(history: &History, origin: Vertex, finding: Finding) -> Option<Evidence> {
+    let cause = finding.cause.filter(|cause| history.with_merges(*cause).all(|one| one != origin))?;
+    let (kind, words) = match (finding.presence, finding.has_original) {
+        (Presence::Absent, _) => return None,
+        (Presence::Reverted, _) => (EvidenceKind::Revert, "reverted by"),
+        (Presence::Present, false) if !history.is_in_default_branch(cause) => (EvidenceKind::Backport, "as backport"),
+        (Presence::Present, false) => (EvidenceKind::Copy, "as"),
+        (Presence::Present, true) if history.is_ancestor(origin, cause) && finding.doubt.is_none() => {
+            (EvidenceKind::Copy, "reapplied by")
+        }
+        (Presence::Present, true) => return None,
+    };
+    Some(Evidence {
+        kind: kind.to_string(),
+        commit: history.id(cause).to_string(),
+        pull_request: pull_request(history, cause),
+        message: format!("{words} {}", name(history, cause)),
+    })
+}
+
+pub(crate) fn doubt(history: &History, finding: Finding) -> Option<String> {
+    finding.doubt.map(|doubt| match doubt {
+        Doubt::MayBeReverted(by) => format!("may be reverted by {}", name(history, by)),
+        Doubt::PartlyReverted(by) => format!("partly reverted by {}", name(history, by)),
+        Doubt::PartlyCopied(by) => format!("partly copied by {}", name(history, by)),
+    })
+}
+
+/// A merge further out would be that of a whole release.
+fn pull_request(history: &History, commit: Vertex) -> Option<String> {
+    history.with_merges(commit).take(2).find_map(|one| history.merged_with(one)).map(|number| number.to_string())
+}
+
+fn name(history: &History, commit: Vertex) -> String {
+    pull_request(history, commit).unwrap_or_else(|| history.id(commit).short().to_owned())
+}

@@ -1,0 +1,98 @@
+//! The JSON of `GET /compare`. Times are RFC 3339.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::states::{Direction, LeaveReason, SideKind, StepState, typed_fields};
+use super::whereabouts::{Evidence, StaleHistory};
+
+/// The changes that one of two commits contains, and the other does not.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Comparison {
+    /// The repository; `null` for that of a queue without `repository`.
+    #[schema(required = true, example = "acme/web")]
+    pub repository: Option<String>,
+    /// The old side.
+    pub from: ComparisonSide,
+    /// The new side.
+    pub to: ComparisonSide,
+    /// How many changes arrive, on all pages.
+    pub arrives: u64,
+    /// How many leave.
+    pub leaves: u64,
+    /// The changes of this page: those that arrive, and then those that leave, each oldest first.
+    pub items: Vec<ComparedChange>,
+    /// The start of the next page, which compares the same two commits; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+    /// Present while this node cannot read the repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_history: Option<StaleHistory>,
+}
+
+/// One side of a comparison.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ComparisonSide {
+    /// `environment`, `tag`, `branch`, `commit` or `green`.
+    #[schema(value_type = SideKind)]
+    pub kind: String,
+    /// Its name.
+    #[schema(example = "production")]
+    pub name: String,
+    /// The id of its commit.
+    pub commit: String,
+    /// The release that this commit is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tag: Option<String>,
+}
+
+/// A pull request, or a commit without one. A copy is listed as its original, and a revert only through its target.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ComparedChange {
+    /// Its name for `GET /where`.
+    #[schema(example = "acme/web#7")]
+    pub of: String,
+    /// `arrives` or `leaves`.
+    #[schema(value_type = Direction)]
+    pub direction: String,
+    /// Why it leaves: it is `reverted`, or `missing` if the new side has never had it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<LeaveReason>)]
+    pub reason: Option<String>,
+    /// Its title. Show it as text.
+    pub title: String,
+    /// Its number as the forge writes it: `#7` or `!7`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<String>,
+    /// The id of the commit that merged it.
+    pub commit: String,
+    /// The time of that commit.
+    pub at: String,
+    /// Whether the default branch has that commit. A missing change without it is a hotfix that was not merged back.
+    pub on_default_branch: bool,
+    /// The state of its validation, as in `GET /where`, if it arrives and a queue has that commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<StepState>)]
+    pub validation: Option<String>,
+    /// The backport or the revert that decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<Evidence>,
+    /// Why this is not certain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+}
+
+impl ComparedChange {
+    /// Its number, or else the first digits of its commit.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        self.pull_request.as_deref().or(self.commit.get(..7)).unwrap_or(&self.commit)
+    }
+}
+
+typed_fields! {
+    ComparisonSide.kind: SideKind;
+    ComparedChange.direction: Direction;
+    ComparedChange.reason: Option<LeaveReason>;
+    ComparedChange.validation: Option<StepState>;
+}

@@ -1,0 +1,90 @@
+//! What is in this deploy?
+
+use serde_json::{Value, json};
+
+use super::repositories::{change, entry, follow, follow_with, until_step};
+use super::team::Team;
+
+fn changes(comparison: &Value) -> Vec<String> {
+    let words = |item: &Value| ["direction", "reason", "of"].map(|field| item[field].as_str().unwrap_or("-")).join(" ");
+    comparison["items"].as_array().unwrap().iter().map(words).collect()
+}
+
+#[test]
+fn a_deployment_shows_what_it_brings_and_is_stopped_before_it_undoes_a_hotfix() {
+    let team = follow(1);
+    let fix = change(&team, "fix", "Stop charging twice (#2)");
+    let head = change(&team, "cart", "Thank <b>@all</b> for the **cart** (#3)");
+    team.trunk.git(&["switch", "release-1.0"]);
+    team.trunk.git(&["cherry-pick", "-x", &fix]);
+    let hotfix = change(&team, "timeout", "Raise the timeout (#4)");
+    team.trunk.git(&["tag", "v1.0.1"]);
+    team.trunk.git(&["switch", "main"]);
+    team.trunk.git(&["tag", "v1.1.0-rc1"]);
+    until_step(&team, "#3", "released pre_release v1.1.0-rc1");
+    team.succeeds(&["deployed", &head, "--to", "staging"]);
+    team.succeeds(&["deployed", "v1.0.1", "--to", "production"]);
+
+    let shown = team.succeeds(&["compare", "production", "--output", "text"]).answers;
+    assert!(
+        shown.starts_with("production (v1.0.1) → staging (v1.1.0-rc1): 1 change arrives, 1 leaves\n  + #3"),
+        "{shown}"
+    );
+    let notes = team.succeeds(&["compare", "v1.0.1", "main", "--markdown"]).answers;
+    let expected = "### New\n\n- `Thank <b>@all</b> for the **cart**` (#3)\n\n### No longer included\n\n\
+                    - Raise the timeout (#4, missing: a hotfix that is not merged back)\n";
+    assert!(notes.ends_with(expected), "{notes}");
+
+    let gate =
+        |allowed: &str| team.run(&["compare", "production", &head, "--fail-if-missing", "--allow", allowed]).code;
+    assert_eq!(["#44", "acme/api#4"].map(gate), [4; 2]);
+    assert_eq!(["#4", "4", "Acme/Web#4", "https://git.example/acme/web/pull/4", &hotfix[..8]].map(gate), [0; 5]);
+}
+
+#[test]
+fn later_pages_compare_the_same_commits_after_the_environment_has_moved() {
+    let team = follow(1);
+    let [.., head] = [2, 3].map(|number| change(&team, "file", &format!("Change (#{number})")));
+    until_step(&team, "#3", "merged merged main");
+    team.succeeds(&["deployed", "v1.0.0", "--to", "eu"]);
+    let first = team.trunk.node().get("/compare?from=eu&limit=1").json();
+    team.succeeds(&["deployed", &head, "--to", "eu"]);
+    let second =
+        team.trunk.node().get(&format!("/compare?from=eu&limit=1&page={}", first["next"].as_str().unwrap())).json();
+    assert_eq!([changes(&first), changes(&second)], [["arrives - acme/web#2"], ["arrives - acme/web#3"]]);
+    assert_eq!((&second["arrives"], &second["next"]), (&json!(2), &Value::Null));
+}
+
+#[test]
+fn a_name_is_an_environment_first_and_an_unknown_side_names_its_cause() {
+    let team = follow_with(1, |trunk| entry(trunk, "acme", "acme/fork", "web"));
+    until_step(&team, "acme/fork#1", "released released v1.0.0");
+    team.succeeds(&["deployed", "acme/web@aaaaaaa", "--to", "main"]);
+    for (query, status, words) in [
+        ("from=v1.0.0&to=branch:main", 422, "several have both sides"),
+        ("from=v1.0.0&to=branch:main&repository=acme/web", 200, "\"kind\":\"branch\""),
+        ("from=acme/fork@v1.0.0", 200, "\"repository\":\"acme/fork\""),
+        ("from=v1.0.0&to=main", 404, "main runs acme/web@aaaaaaa"),
+        ("from=tag:main", 404, "there is no tag main"),
+        ("from=green", 404, "has a green commit"),
+        ("from=v1.0.0&repository=acme/api", 404, "is not followed"),
+    ] {
+        let answer = team.trunk.node().get(&format!("/compare?{query}"));
+        assert!(answer.status == status && answer.text.contains(words), "{query}: {}", answer.text);
+    }
+}
+
+#[test]
+fn the_first_environment_is_compared_with_last_green_and_a_rebased_pull_request_has_its_number() {
+    let team = Team::start(1);
+    team.succeeds(&["deployed", &team.push("Begin"), "--to", "eu"]);
+    let rebased = team.push("Ignore accents");
+    team.trunk.wait_for(&rebased, "green");
+    team.put(
+        "/pull-requests/state",
+        &json!({"pr_url": "https://github.com/acme/web/pull/7", "pr_state": "merged", "merge_commit": rebased}),
+    );
+    let comparison = team.succeeds(&["compare", "eu"]).json();
+    assert_eq!(changes(&comparison), ["arrives - acme/web#7"]);
+    assert_eq!([&comparison["to"]["kind"], &comparison["items"][0]["validation"]], ["green"; 2]);
+}
