@@ -1,6 +1,6 @@
 //! What two commits differ in: the changes that one contains, and the other does not.
 //!
-//! Only the commits that lie on one side alone can make a difference. Each stands for a change: its own, or the one that it copies or
+//! The difference comes from the commits that lie on one side alone. Each stands for a change: its own, or the one that it copies or
 //! reverts. Whether a side contains that change is then asked as for `where`.
 
 use std::collections::BTreeSet;
@@ -61,7 +61,7 @@ pub struct Changes<'a, Reports> {
 impl<Reports: ReportedMerges> Changes<'_, Reports> {
     /// Those that arrive, and then those that leave, each oldest first.
     pub fn between(&self, from: Vertex, to: Vertex) -> Result<Vec<Difference>, TooFarApart> {
-        let one_sided = self.history.graph.one_sided(from, to, COMMITS_APART_MAX).ok_or(TooFarApart)?;
+        let suspects = self.suspects(from, to)?;
         let difference = |change| {
             let findings = self.findings(change, [from, to]);
             let direction = match findings.map(|finding| finding.presence) {
@@ -72,7 +72,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
             };
             Some(Difference { change, direction, findings })
         };
-        let mut differences: Vec<_> = self.behind(one_sided).into_iter().filter_map(difference).collect();
+        let mut differences: Vec<_> = self.behind(suspects).into_iter().filter_map(difference).collect();
         let time = |one: &Difference| self.history.committed_at(one.change.commit);
         differences.sort_by_key(|one| (one.direction != Direction::Arrives, time(one)));
         Ok(differences)
@@ -93,6 +93,30 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         }
     }
 
+    /// The commits whose changes the two sides can differ in.
+    fn suspects(&self, from: Vertex, to: Vertex) -> Result<Vec<Vertex>, TooFarApart> {
+        let History { graph, links, .. } = self.history;
+        let one_sided = graph.one_sided(from, to, COMMITS_APART_MAX).ok_or(TooFarApart)?;
+        // The head of a pull request has it, also without its merge.
+        let merge_of_head =
+            |head: &Vertex| graph.merged_by(*head).filter(|merge| graph.parents(*merge).get(1) == Some(head));
+        let mut suspects: Vec<_> = one_sided.iter().filter_map(merge_of_head).collect();
+        // Both sides may have the same copies and reverts, and have merged them in another order, with another result.
+        if one_sided.iter().any(|commit| graph.is_merge(*commit)) {
+            let parents = one_sided.iter().flat_map(|commit| graph.parents(*commit));
+            let shared = parents.filter(|parent| one_sided.binary_search_by(|one| (*parent).cmp(one)).is_err());
+            let oldest_fork =
+                shared.map(|parent| graph.line(*parent).find(|one| graph.is_on_trunk(*one))).min().flatten();
+            for relation in [&links.reverts, &links.reverted, &links.originals] {
+                let since =
+                    relation.linked_from(oldest_fork.unwrap_or(Vertex(0))).take_while(|one| *one <= from.min(to));
+                suspects.extend(since.filter(|one| graph.is_ancestor(*one, from) && graph.is_ancestor(*one, to)));
+            }
+        }
+        suspects.extend(one_sided);
+        Ok(suspects)
+    }
+
     /// Most changes are never copied or reverted, and need no pass over the graph.
     fn findings(&self, change: Change, sides: [Vertex; 2]) -> [Finding; 2] {
         let traced = self.history.trace(change.commit, change.number);
@@ -105,26 +129,27 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     }
 
     /// The changes that some commits stand for.
-    fn behind(&self, mut pending: Vec<Vertex>) -> BTreeSet<Change> {
-        let History { graph, links, .. } = self.history;
+    pub(super) fn behind(&self, mut pending: Vec<Vertex>) -> BTreeSet<Change> {
+        let graph = &self.history.graph;
         let mut seen = BTreeSet::new();
         let mut changes = BTreeSet::new();
         while let Some(commit) = pending.pop() {
             if !seen.insert(commit) {
                 continue;
             }
-            let targets = self.targets(commit);
             if graph.is_merge(commit) {
                 // Its commits may have reached the other side in another way.
-                pending.extend(self.claimed_by(commit).into_iter().flat_map(|_| links.parts(graph, commit)));
-            } else if self.is_original(commit, &targets) {
+                pending.extend(self.claimed_by(commit).into_iter().flat_map(|_| graph.brought_in(commit)));
+            } else {
                 let change = self.change_of(commit);
                 // The commits of a backport need not say that they are copies, if its merge does.
-                let of_merge = self.targets(change.commit);
-                changes.extend(self.is_original(change.commit, &of_merge).then_some(change));
-                pending.extend(of_merge);
+                if self.is_original(commit) && (change.commit == commit || self.is_original(change.commit)) {
+                    changes.insert(change);
+                } else {
+                    pending.push(change.commit);
+                }
             }
-            pending.extend(targets);
+            pending.extend(self.targets(commit));
         }
         changes
     }
@@ -141,9 +166,25 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         links.originals.of(commit).chain(links.reverted.of(commit)).chain(only_reported).collect()
     }
 
-    /// Of commits that are copies of each other, the first in the graph is the original: that on the default branch, if one is.
-    fn is_original(&self, commit: Vertex, targets: &[Vertex]) -> bool {
-        targets.iter().all(|target| commit < *target && self.history.links.copies.has(commit, *target))
+    /// Whether a commit copies and reverts nothing. Of commits that are copies of each other, one counts as the original: a pull request
+    /// if there is one, and the first in the graph, which begins with the default branch.
+    fn is_original(&self, commit: Vertex) -> bool {
+        let rank = |one: Vertex| (self.claimed_by(one).is_none_or(|change| change.commit != one), one);
+        self.sources(commit)
+            .into_iter()
+            .all(|source| rank(commit) <= rank(source) && self.sources(source).contains(&commit))
+    }
+
+    /// The targets of a commit, their targets, and so on.
+    fn sources(&self, commit: Vertex) -> BTreeSet<Vertex> {
+        let mut pending = self.targets(commit);
+        let mut sources = BTreeSet::new();
+        while let Some(source) = pending.pop() {
+            if sources.insert(source) {
+                pending.extend(self.targets(source));
+            }
+        }
+        sources
     }
 
     /// The innermost pull request that has brought a commit in.

@@ -8,7 +8,7 @@ use std::iter::successors;
 
 use super::commits::{Commits, Record, Slot, small};
 use super::object_id::ObjectId;
-use super::trace::Trace;
+use super::trace::{Link, Trace};
 use crate::ledger::validation::CommitId;
 
 /// A commit of one graph. It is greater than its ancestors.
@@ -109,6 +109,22 @@ impl Graph {
         match self.oldest_parents.get_mut(vertex as usize / BLOCK) {
             Some(of_block) => *of_block = oldest.min(*of_block),
             None => self.oldest_parents.push(oldest),
+        }
+        if self.trunk_head != NONE && self.commits.traces(slot).iter().any(|trace| trace.link == Link::Merges) {
+            self.claim_branch_of(Vertex(vertex));
+        }
+    }
+
+    /// If the branch of a pull request was not deleted, the walk may have found its commits through that branch, before their merge.
+    fn claim_branch_of(&mut self, merge: Vertex) {
+        let &[base, head] = self.parents(merge) else { return };
+        let is_unclaimed = |one: &Vertex| {
+            !self.is_in_default_branch(*one)
+                && self.places[one.index()].merged_by == NONE
+                && !self.is_ancestor(*one, base)
+        };
+        for commit in self.line(head).take_while(is_unclaimed).collect::<Vec<_>>() {
+            self.places[commit.index()].merged_by = self.places[merge.index()].slot;
         }
     }
 

@@ -55,8 +55,9 @@ struct Linker<'a> {
 }
 
 impl Relation {
-    pub(super) fn has(&self, vertex: Vertex, linked: Vertex) -> bool {
-        self.0.contains(&(vertex, linked))
+    /// The commits from one on that have a link, in order, once for each link.
+    pub(super) fn linked_from(&self, first: Vertex) -> impl Iterator<Item = Vertex> {
+        self.0.range((first, Vertex(0))..).map(|(vertex, _)| *vertex)
     }
 
     pub(super) fn of(&self, vertex: Vertex) -> impl Iterator<Item = Vertex> {
@@ -282,7 +283,7 @@ impl Linker<'_> {
                     *self.all_reverts.entry(by).or_default() += usize::from(is_new);
                 }
                 Effect::Doubts => drop(self.links.doubts.0.insert((target, by))),
-                Effect::Copies if self.links.reverts.has(target, by) => {}
+                Effect::Copies if self.links.reverts.0.contains(&(target, by)) => {}
                 Effect::Copies => {
                     self.links.copies.0.insert((target, by));
                     self.links.originals.0.insert((by, target));

@@ -8,7 +8,7 @@ use super::super::Doubt;
 use super::super::graph::Graph;
 use super::comparison::Reported;
 use super::{Commits, History, Presence, Repository, finding, id, vertex};
-use crate::history::{Changes, Direction};
+use crate::history::{Change, Changes, Direction};
 
 const BRANCHES: [&str; 4] = ["main", "a", "b", "c"];
 
@@ -275,6 +275,11 @@ proptest! {
         let changes = Changes { history, reports: &Reported(&[]) };
         let commits = Vec::from_iter((0..model.files.len()).map(|commit| vertex(history, commit)));
         let all = BTreeSet::from_iter(commits.iter().flat_map(|head| changes.latest(*head, 64)));
+        // A pull request that carries along other changes is not listed for their sake.
+        let has_only_own_commits = |change: &Change| {
+            let parts = history.trace(change.commit, change.number).parts;
+            parts.into_iter().all(|part| changes.behind(vec![part]) == BTreeSet::from([*change]))
+        };
         let reaches = Vec::from_iter(all.iter().map(|change| (*change, changes.follow(*change))));
         let from = from % commits.len();
         for to in 0..commits.len() {
@@ -283,7 +288,9 @@ proptest! {
             let expected = BTreeSet::from_iter(differing.map(|(change, reach)| (*change, has(reach, to))));
             let found = changes.between(commits[from], commits[to]).unwrap();
             let listed = BTreeSet::from_iter(found.iter().map(|one| (one.change, one.direction == Direction::Arrives)));
-            prop_assert_eq!(listed, expected, "from {} to {}\n{}", from, to, model.describe());
+            let left_out = expected.difference(&listed).filter(|(change, _)| has_only_own_commits(change));
+            let wrong = Vec::from_iter(listed.difference(&expected).chain(left_out));
+            prop_assert!(wrong.is_empty(), "{:?} from {} to {}\n{}", wrong, from, to, model.describe());
         }
     }
 
