@@ -7,6 +7,8 @@ import { isJson, Nodes, type Options } from "./nodes.js";
 import { isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
+export type ComparedChange = Schemas["ComparedChange"];
+export type Comparison = Schemas["Comparison"];
 export type Cursor = Schemas["Cursor"];
 export type Projection = Schemas["Projection"];
 export type Repository = Schemas["Repository"];
@@ -82,6 +84,18 @@ export class Plimsoll {
   /** How far a change has come, and what it waits for; `null` if nothing matches. */
   where(of: string, signal?: AbortSignal): Promise<Whereabouts | null> {
     return orNull(this.get("/where", { query: { of }, ...(signal && { signal }) }), "not-found");
+  }
+
+  /** All changes that one of two environments, tags, branches or commits contains, and the other does not. */
+  async compare(sides: { from: string; to?: string; repository?: string }, signal?: AbortSignal): Promise<Comparison> {
+    const query = { ...sides, limit: 1_000 };
+    const whole = await this.get("/compare", { query, ...(signal && { signal }) });
+    while (whole.next) {
+      const page = await this.get("/compare", { query: { ...query, page: whole.next }, ...(signal && { signal }) });
+      whole.items.push(...page.items);
+      whole.next = page.next;
+    }
+    return whole;
   }
 
   /** All repositories that the node follows, and whether it can read them. */

@@ -4,6 +4,8 @@ export type { Data, Method, PathOf } from "./call.js";
 export type { Followed, FollowOptions } from "./changes.js";
 export {
   type Answer,
+  type ComparedChange,
+  type Comparison,
   type Cursor,
   type Evidence,
   Plimsoll,

@@ -57,6 +57,7 @@ test("what is not projected is told from what is no route", async () => {
 
 test("a node without a repository follows none", async () => {
   assert.deepEqual(await plimsoll.repositories(), []);
+  await assert.rejects(plimsoll.compare({ from: "production" }), /no repository is followed/);
 });
 
 test("a change is followed from its merge to an environment", async () => {
