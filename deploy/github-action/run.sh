@@ -65,7 +65,6 @@ case $INPUT_COMMAND in
         ;;
     report)
         [[ $INPUT_QUEUE == [!-]* ]] || usage "The command report needs the name of a queue as the input queue."
-        # The queue is optional for plimsoll, so it is recognized only directly before the verdict, and not after --.
         options=(validation report "--commit=$INPUT_COMMIT" "$INPUT_QUEUE")
         case $INPUT_STATUS in
             success) options+=(green) ;;

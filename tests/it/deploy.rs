@@ -244,7 +244,7 @@ fn member(region: &str, host: Ipv4Addr, seed: &str, folder: &Path) -> Node {
     let arguments = ["--config", text(&config), "--tls", text(&tls)];
     let addresses = ["--peer-listen", &peer, "--advertise", &peer, "--seed", seed, "--pulse-ms", "400"];
     let start = Start::on(&folder.join(region).join("data")).at(&format!("{host}:0"));
-    start.arguments(&arguments).arguments(&addresses).start().unwrap()
+    start.variable("PLIMSOLL_GITHUB_SECRETS", "acme:hush").arguments(&arguments).arguments(&addresses).start().unwrap()
 }
 
 /// A free port at an address that no other test uses.

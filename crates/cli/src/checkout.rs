@@ -7,7 +7,7 @@ use crate::failure::Failure;
 
 /// What was named, or else the commit of the working directory, with the repository that `origin` has at its forge.
 pub(crate) async fn named_or_checked_out(named: Option<&str>) -> Result<String, Failure> {
-    if let Some(named) = named {
+    if let Some(named) = named.filter(|named| *named != "HEAD") {
         return Ok(named.trim().to_owned());
     }
     let detail = "name the commit, as git finds no checkout here".to_owned();

@@ -90,7 +90,9 @@ pub(crate) async fn deployed(
         let Deployment { package_name, commit, image, version, pending, .. } = &receipt.environment.current;
         let runs: Vec<&str> = [package_name, commit, image].into_iter().flatten().map(String::as_str).collect();
         match (receipt.current, pending) {
-            (false, _) => format!("{what} is in the history of {to}, which has changed since that time"),
+            (false, _) => {
+                format!("{what} is only in the history of {to}: a later report, or a deletion, counts instead")
+            }
             (true, true) => format!("{to} runs {} (pending)", runs.join(" of ")),
             (true, false) => format!("{to} runs {} (environment version {version})", runs.join(" of ")),
         }
@@ -211,7 +213,8 @@ fn details(Environment { name, current, retained_package_ids }: &Environment) ->
 fn history_row(deployment: &Deployment) -> [String; 5] {
     let Deployment { package_name, package_id, deployed_at, deployed_by, .. } = deployment;
     let (name, id) = (or_nothing(package_name.as_ref()), or_nothing(package_id.as_ref()));
-    [to_the_second(deployed_at), name, id, short_commit(deployment), deployed_by.clone()]
+    let mark = if deployment.pending { " (pending)" } else { "" };
+    [to_the_second(deployed_at) + mark, name, id, short_commit(deployment), deployed_by.clone()]
 }
 
 fn short_commit(deployment: &Deployment) -> String {

@@ -86,14 +86,24 @@ fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
 }
 
 async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let ReportArguments { queue, colour, commit, link, at } = arguments;
+    let ReportArguments { words, commit, link, at } = arguments;
+    let (queue, colour) = match words.split_last().map(|(last, before)| (before, Colour::of(last))) {
+        Some((queue @ ([] | [_]), colour @ (Colour::Green | Colour::Red))) => {
+            (QueueArgument { queue: queue.first().cloned() }, colour)
+        }
+        _ => return Err(Failure::Config { detail: "give the queue, and then green or red".to_owned() }),
+    };
     let commit = checkout::named_or_checked_out(commit.as_deref()).await?;
     let queue = queue.resolve(client).await?;
-    let mut report = VerdictReport::new(&commit, Colour::of(colour));
-    report.link.clone_from(link);
+    let mut report = VerdictReport::new(&commit, colour);
+    // An unset variable must not cost the verdict.
+    report.link = link.clone().filter(|link| !link.is_empty());
     report.finished_at.clone_from(at);
     let why = client.report_verdict(&queue, &report).await;
     let why = why.map_err(Failure::request(format!("report {commit} to {queue:?}")))?;
+    if (why.reason() == CommitState::Green) != (colour == Colour::Green) {
+        printer.remark("This report does not count, as the commit has a newer result.");
+    }
     printer.answer(&why, || why.message.as_str())
 }
 

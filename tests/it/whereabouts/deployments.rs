@@ -25,7 +25,7 @@ fn the_newest_deployment_runs_and_a_late_one_goes_into_the_history() {
     until_step(&team, "#3", "merged merged main");
     let deploy = |commit: &str, at: &str| team.succeeds(&["deployed", commit, "--to", "eu", "--at", at]).json();
     let first = deploy(&b, "2020-01-01T10:00:00Z");
-    assert_eq!(deploy(&b, "2020-01-01T14:00:00+02:00"), first);
+    assert_eq!(deploy(&b, "2020-01-01T14:00:00+0200"), first);
     let late = deploy(&a, "2020-01-01T11:00:00Z");
     assert_eq!((&late["current"], &late["version"], &late["commit"]), (&json!(false), &first["version"], &json!(b)));
     let since = |change: &str| team.find(change)["steps"][1]["at"].as_str().unwrap()[..13].to_owned();

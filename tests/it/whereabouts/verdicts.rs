@@ -14,7 +14,7 @@ fn last_green_and_the_promoted_ref_follow_the_newest_reports_also_backwards() {
     let team = Team { trunk: Trunk::start(1, EXTERNAL) };
     let [a, b] = ["One (#1)", "Two (#2)"].map(|title| team.trunk.commit(title));
     let report = |colour, commit: &str, more: &[&str]| {
-        team.succeeds(&[&["validation", "report", colour, "--commit", &commit[..7]], more].concat()).json()
+        team.succeeds(&[&["validation", "report", "web/main", "--commit", &commit[..7], colour], more].concat()).json()
     };
     let is_promoted = |commit: &str| team.trunk.git(&["for-each-ref", "refs/heads/green"]).starts_with(commit);
 

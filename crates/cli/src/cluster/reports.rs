@@ -9,7 +9,7 @@ pub(super) fn text(status: &ClusterStatus) -> String {
     let mut lines = vec![String::new()];
     if let Some(BacklogStatus { reports, oldest_at, error, refused, last_refusal }) = &status.backlog {
         if let Some(oldest_at) = oldest_at {
-            let cause = error.as_deref().unwrap_or("they are being handed on");
+            let cause = error.as_deref().unwrap_or("the node tries to hand them on");
             lines.push(format!(
                 "reports in this node's backlog: {reports}, since {}: {cause}",
                 to_the_second(oldest_at)

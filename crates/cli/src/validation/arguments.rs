@@ -73,7 +73,7 @@ Examples:
     ///
     /// For a queue with runner = "external". The newest report of a commit counts, so green can turn red. The exit code is 0 for both.
     #[command(
-        allow_missing_positional = true,
+        override_usage = "plimsoll validation report [OPTIONS] [QUEUE] green|red",
         after_help = "\
 Examples:
   $ plimsoll validation report web/main green --commit 4f1c2e9 --link https://ci.acme.example/builds/7
@@ -191,11 +191,9 @@ pub(crate) struct WorkerArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArguments {
-    #[command(flatten)]
-    pub(super) queue: QueueArgument,
-    /// The verdict.
-    #[arg(value_parser = ["green", "red"])]
-    pub(super) colour: String,
+    /// The queue, which you can leave out if there is only one, and then green or red.
+    #[arg(required = true, value_name = "QUEUE|VERDICT")]
+    pub(super) words: Vec<String>,
     /// The commit that was built. The default is the one that is checked out here.
     #[arg(long)]
     pub(super) commit: Option<String>,

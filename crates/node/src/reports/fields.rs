@@ -16,10 +16,18 @@ pub(crate) struct SenderTime {
 impl SenderTime {
     pub(crate) fn parse(field: &str, text: Option<&str>, arrival: UnixNanos) -> Result<Self, ApiError> {
         let rule = "must be a time of RFC 3339 with its zone, such as 2026-12-24T18:30:00Z";
-        let claimed = text.map(|text| UnixNanos::from_rfc3339(text).ok_or_else(|| invalid(field, rule))).transpose()?;
+        let claimed = text.map(|text| time(text).ok_or_else(|| invalid(field, rule))).transpose()?;
         let at = counts_from(claimed.unwrap_or(arrival), arrival).map_err(|rule| invalid(field, rule))?;
         Ok(Self { at, claimed })
     }
+}
+
+/// Also with an offset such as `+0100`, as `date +%z` writes it.
+fn time(text: &str) -> Option<UnixNanos> {
+    UnixNanos::from_rfc3339(text).or_else(|| {
+        let (rest, minutes) = text.split_at_checked(text.len().checked_sub(2)?)?;
+        UnixNanos::from_rfc3339(&format!("{rest}:{minutes}"))
+    })
 }
 
 /// Pages link to it, so other schemes are refused.
