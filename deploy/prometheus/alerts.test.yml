@@ -95,7 +95,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: plimsoll, tenant: acme, kind: version_url, source: production}
             exp_annotations:
-              summary: "The version_url of production of acme fails: where may be out of date"
+              summary: "The version_url of production of acme fails: answers or announcements may be out of date"
               section: docs/operate/troubleshooting.md#plimsollsourcefailing
       - alertname: PlimsollSourceFailing
         eval_time: 21m
+
+  - name: a change that waits alerts once, until it is deployed, also if one node misses that
+    interval: 1m
+    input_series:
+      - series: plimsoll_environment_waiting_age_seconds{job="plimsoll", instance="eu", tenant="acme", environment="production"}
+        values: 604200+60x80 0x10
+      - series: plimsoll_environment_waiting_age_seconds{job="plimsoll", instance="us", tenant="acme", environment="production"}
+        values: 604200+60x80 0x10
+      - series: plimsoll_environment_waiting_age_seconds{job="plimsoll", instance="ap", tenant="acme", environment="production"}
+        values: 604200+60x91
+    alert_rule_test:
+      - alertname: PlimsollChangeWaits
+        eval_time: 65m
+      - alertname: PlimsollChangeWaits
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, tenant: acme, environment: production}
+            exp_annotations:
+              summary: "A change that was merged over a week ago waits for production of acme"
+              section: docs/operate/troubleshooting.md#plimsollchangewaits
+      - alertname: PlimsollChangeWaits
+        eval_time: 85m

@@ -402,8 +402,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The {{ $labels.kind }} of {{ $labels.source }} of {{ $labels.tenant }} fails: where may be out of date"
+          summary: "The {{ $labels.kind }} of {{ $labels.source }} of {{ $labels.tenant }} fails: answers or announcements may be out of date"
           section: docs/operate/troubleshooting.md#plimsollsourcefailing
+
+      # Every node reports every environment. The median makes one alert of them, and ignores a node that is out of date.
+      - alert: PlimsollChangeWaits
+        expr: quantile by (job, tenant, environment) (0.5, plimsoll_environment_waiting_age_seconds) > 7 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A change that was merged over a week ago waits for {{ $labels.environment }} of {{ $labels.tenant }}"
+          section: docs/operate/troubleshooting.md#plimsollchangewaits
 
       # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollValidationHeadWaits

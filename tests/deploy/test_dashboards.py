@@ -39,13 +39,14 @@ class Cluster:
         hosts = [own_host() for _ in range(3)]
         self.start_prometheus([f"{host}:17171" for host in hosts], stack)
         subprocess.check_output([BINARY, "tls", "ca", "--out", folder / "ca"])
+        self.commits = make_repository(folder / "web")
         self.nodes = []
         for region, host in zip(["eu", "us", "ap"], hosts, strict=True):
             tls = folder / f"tls-{region}"
             subprocess.check_output([BINARY, "tls", "node", "--ca", folder / "ca", "--out", tls, "--host", host])
             arguments = ["--region", region, "--tls", tls, "--peer-listen", f"{host}:17172"]
             arguments += ["--seed", ",".join(f"{seed}:17172" for seed in hosts)]
-            arguments += ["--tenant-transitions-max", str(QUOTA)]
+            arguments += ["--tenant-transitions-max", str(QUOTA), "--repository", folder / "web"]
             node = Node(folder / region, *arguments, host=host, tokens=f"acme:{TOKEN}:read+write+admin+backup")
             self.nodes.append(stack.enter_context(node))
         until("the nodes are ready", lambda: all(is_ok(f"{node.url}/readyz") for node in self.nodes))
@@ -108,6 +109,10 @@ class Cluster:
             request(node, "GET", "/projections/spec/cursor")
             node.run("directive", "put", f"login-{next(self.numbers)}", "-", input="People log in with a passkey.")
 
+    def deploy(self):
+        for commit in self.commits:
+            self.nodes[0].run("deployed", "--to", "production", f"web@{commit}")
+
     def back_up(self):
         self.nodes[0].run("backup", self.folder / "backup")
 
@@ -118,6 +123,15 @@ def cluster(tmp_path):
         cannot_run("prometheus is not installed")
     with ExitStack() as stack:
         yield Cluster(tmp_path, stack)
+
+
+def make_repository(folder):
+    """Returns its two commits, oldest first."""
+    folder.mkdir()
+    git = ["git", "-C", folder, "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    for command in ["init -b main", "commit --allow-empty -m A", "commit --allow-empty -m B"]:
+        subprocess.check_output([*git, *command.split()], env={"PATH": os.environ["PATH"]})
+    return subprocess.check_output([*git, "rev-list", "--reverse", "main"], text=True).split()
 
 
 def request(node, method, path, body=None):
@@ -169,6 +183,7 @@ def test_the_alerts_pass_their_rule_tests():
 
 def test_every_query_returns_data(cluster):
     cluster.back_up()
+    cluster.deploy()
     first = cluster.nodes[0]
     assert any(cluster.post(first, number) == 507 for number in range(2 * QUOTA))
     # For a variable with several values, Grafana escapes each value for a regular expression in a string.

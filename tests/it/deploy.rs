@@ -276,7 +276,9 @@ fn nodes_of_the_examples_are_ready_and_expose_what_the_alerts_ask_for() {
         // A histogram is not there before something was measured.
         assert_eq!(node.get("/projections/none/cursor").status, 404);
         let text = node.get("/metrics").text;
-        let exposed: BTreeSet<&str> = text.lines().filter(|line| !line.starts_with('#')).flat_map(metrics).collect();
+        // Without a deployment, the metrics of environments are only declared.
+        let counts = |line: &&str| !line.starts_with('#') || line.starts_with("# TYPE plimsoll_environment_");
+        let exposed: BTreeSet<&str> = text.lines().filter(counts).flat_map(metrics).collect();
         for alert in alerts() {
             let missing: Vec<_> = alert.metrics().into_iter().filter(|metric| !exposed.contains(metric)).collect();
             assert!(missing.is_empty(), "{}: no node exposes {missing:?}", alert.name);

@@ -1,6 +1,9 @@
 //! Merges, checks and deployments from forges. Gitea is the real program; GitHub and GitLab are a `server` that follows their manuals.
 
+mod comments;
 mod convergence;
+mod deployed;
+mod deploying;
 mod gitea;
 mod gitea_process;
 mod github;

@@ -7,11 +7,13 @@
 //! The state of a tenant is a set of rows, each a [`Row`] under its [`Key`]. Code that stores, sends or compares the state needs to know no
 //! more about it. Each product of the ledger has a module:
 //!
+//! - [`announcements`]: which deployments were told to pull requests and webhooks.
 //! - [`directives`]: texts, with a frozen revision for each pull request.
 //! - [`environments`]: which package or commit runs where.
 //! - [`packages`]: sets of files that are closed, and then named by one digest.
 //! - [`validation`]: branches whose commits are built, and their verdicts.
 
+pub mod announcements;
 mod clock;
 mod command;
 mod decide;

@@ -40,6 +40,7 @@ use crate::reports::sources::Sources;
 use crate::repositories::all::Repositories;
 use crate::validation::queues::Queues;
 use crate::whereabouts::lookup::Indexes;
+use crate::whereabouts::merge_times::MergeTimes;
 
 /// A handle to the parts of a node. Cheap to clone.
 #[derive(Clone)]
@@ -98,6 +99,7 @@ pub(crate) struct RequestState {
     pub(crate) limits: ConcurrencyLimits,
     pub(crate) body_memory: BodyMemory,
     pub(crate) comparison_cache: ComparisonCache,
+    pub(crate) merge_times: MergeTimes,
     pub(crate) upload_leases: UploadLeases,
     pub(crate) upload_joins: UploadJoins,
     pub(crate) file_quota: Arc<FileQuota>,

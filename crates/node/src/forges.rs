@@ -7,9 +7,11 @@
 //! - `recorder` decides which reports count, and submits them.
 //! - `webhook` is the shared part of the routes, with `secret` and `signature`.
 //! - `poller` schedules the repositories of a token, `topic` chooses what to ask, and `listing` reads pages through `client`.
+//! - `comments` is the only part that writes to a forge.
 //! - `settings` and `table` make the `options`.
 
 pub(crate) mod client;
+pub(crate) mod comments;
 mod forge;
 pub(crate) mod gitea;
 pub mod github;

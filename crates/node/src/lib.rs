@@ -17,6 +17,7 @@
 
 #![deny(missing_docs)]
 
+mod announcements;
 mod app;
 mod backup;
 mod cluster;

@@ -28,8 +28,8 @@ use crate::reports::backlog::Backlog;
 use crate::reports::sources::Sources;
 use crate::routes;
 use crate::tasks::background::{
-    Background, start_forges, start_indexes, start_packages, start_reports, start_repositories, start_validation,
-    watch_disk,
+    Background, start_announcements, start_forges, start_indexes, start_packages, start_reports, start_repositories,
+    start_validation, watch_disk,
 };
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
@@ -103,7 +103,8 @@ impl Node {
             backlog: Backlog::open(&projections).map_err(FormatError::Read)?,
             sources: Sources::default(),
             indexes: start_indexes(&mut background, &projections),
-            metrics: Metrics::new(identity.node, routes::measured(&description)).with_webhooks(validation.webhooks),
+            metrics: Metrics::new(identity.node, routes::measured(&description))
+                .with_webhooks(validation.webhooks.clone()),
             draining: Arc::default(),
             log_lines_lost: platform.log_lines_lost,
             stopping,
@@ -112,6 +113,7 @@ impl Node {
             requests: RequestState::default(),
         });
         start_reports(&mut background, &app, platform.github.as_ref());
+        start_announcements(&mut background, &app, &validation.webhooks, platform.github.as_ref());
         start_forges(&mut background, &app, identity.node, platform.github);
         let api = routes::api(router, app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };

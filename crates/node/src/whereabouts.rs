@@ -4,6 +4,7 @@
 //! - `origin`, `landing`, `verdict` and `delivery` add the steps to a `report`: asked for and tracked; merged and released; validated;
 //!   packaged and running. `not_found` says why there is none.
 //! - `comparison` is the same backwards: the changes between two `sides`. `evidence` has the words of both.
+//! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `crate::projections::artifact_index` and
 //!   `package_index`.
 //!
@@ -16,6 +17,8 @@ mod delivery;
 pub(crate) mod evidence;
 mod landing;
 pub(crate) mod lookup;
+pub(crate) mod merge_times;
+pub(crate) mod metrics;
 mod not_found;
 mod origin;
 mod package_index;

@@ -1,4 +1,4 @@
-//! A team at a real Gitea. One node gets only its webhooks, and another only polls.
+//! A team at a real Gitea.
 
 use plimsoll_tests::cli::run;
 use plimsoll_tests::cluster::until;
@@ -6,7 +6,20 @@ use plimsoll_tests::machine::not_run;
 use plimsoll_tests::trunk::Trunk;
 use serde_json::{Value, json};
 
+use super::deploying::{MARKER, announce, deploy, states, until_announced};
 use super::gitea_process::Gitea;
+
+fn with_repository() -> Option<Gitea> {
+    let Some(gitea) = Gitea::start() else {
+        not_run(
+            "forges::gitea",
+            "PLIMSOLL_TEST_GITEA must name the program gitea, which `cargo verify` installs with micromamba",
+        );
+        return None;
+    };
+    gitea.post("/user/repos", &json!({"name": "web", "auto_init": true, "default_branch": "main"}));
+    Some(gitea)
+}
 
 fn node(gitea: &Gitea, poll_s: u32) -> Trunk {
     let mut trunk = Trunk::empty();
@@ -49,13 +62,7 @@ fn until_step(node: &Trunk, change: &str, state: &str, commit: &str) {
 
 #[test]
 fn merges_statuses_and_a_revert_arrive_by_webhooks_and_by_polling_alone() {
-    let Some(gitea) = Gitea::start() else {
-        return not_run(
-            "forges::gitea",
-            "PLIMSOLL_TEST_GITEA must name the program gitea, which `cargo verify` installs with micromamba",
-        );
-    };
-    gitea.post("/user/repos", &json!({"name": "web", "auto_init": true, "default_branch": "main"}));
+    let Some(gitea) = with_repository() else { return };
     let hooked = node(&gitea, 0);
     let config =
         json!({"url": format!("{}/webhooks/gitea/acme", hooked.node().url), "content_type": "json", "secret": "hush"});
@@ -85,4 +92,46 @@ fn merges_statuses_and_a_revert_arrive_by_webhooks_and_by_polling_alone() {
     let files = [json!({"operation": "delete", "path": "squash", "sha": blob})];
     let revert = gitea.post("/repos/acme/web/contents", &json!({"files": files, "message": message}));
     nodes.iter().for_each(|node| until_step(node, "#1", "reverted", revert["commit"]["sha"].as_str().unwrap()));
+}
+
+#[test]
+fn each_pull_request_has_one_true_comment_though_the_leader_is_killed_at_each_deployment() {
+    const ODD: &str = "@acme <b>eu</b> [a](b) #1";
+    let Some(gitea) = with_repository() else { return };
+    let get = |path: &str| gitea.send("GET", &format!("/repos/acme/web/{path}"), &Value::Null).json();
+    let start = get("branches/main")["commit"]["id"].as_str().unwrap().to_owned();
+    let [first, second] = ["squash", "merge"].map(|style| merge(&gitea, style));
+    let mut trunk = Trunk::empty();
+    trunk.write("token", &gitea.token);
+    let config = format!(
+        "[[repositories]]\ntenant = 'acme'\ngit = '{}/acme/web.git'\nforge = 'gitea'\nforge_token_file = {:?}\ncomment = ['staging', '{ODD}']",
+        gitea.url,
+        trunk.path("token")
+    );
+    trunk.serve(3, &config);
+    until_step(&trunk, "#1", "merged", &first);
+    until_step(&trunk, "#2", "merged", &second);
+    deploy(&trunk, "staging", &start);
+    announce(&trunk, ODD, &start);
+
+    let comments = |number: u32| get(&format!("issues/{number}/comments")).as_array().unwrap().clone();
+    let mut step = |environment, commit: &str, expected: [&str; 2]| {
+        let leader = trunk.leader();
+        let event = deploy(&trunk, environment, commit);
+        trunk.kill_node(leader);
+        until_announced(&trunk, event);
+        trunk.start_node(leader);
+        let told = [1, 2].map(|number| comments(number).iter().map(states).collect::<Vec<_>>());
+        assert_eq!(told, expected.map(|state| [format!("staging: running; `{ODD}`: {state}")]));
+        [1, 2].map(|number| comments(number)[0]["id"].clone())
+    };
+    let ids = step("staging", &second, ["not running"; 2]);
+    gitea.post("/repos/acme/web/issues/2/comments", &json!({"body": MARKER}));
+    assert_eq!(step(ODD, &second, ["running"; 2]), ids);
+    assert_eq!(step(ODD, &first, ["running", "no longer running, rolled back"]), ids);
+
+    let markdown = json!({"Text": comments(2)[0]["body"], "Mode": "comment", "Context": "/acme/web"});
+    let html = gitea.send("POST", "/markdown", &markdown).text;
+    assert!(html.contains("@acme &lt;b&gt;eu&lt;/b&gt; [a](b) #1</code>"), "{html}");
+    assert!(html.contains("<li>") && !html.contains("<a "), "{html}");
 }

@@ -1,9 +1,9 @@
 //! The REST API of GitHub or GitLab on loopback: lists with filters, pages and entity tags. All repositories have the same content, in
-//! which `$name` stands for their name.
+//! which `$name` stands for their name. It also keeps comments, and receives webhooks below `/hook`.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
@@ -12,6 +12,9 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 pub(super) const TOKEN: &str = "forge-token";
+
+/// The user of the token.
+pub(super) const USER: &str = "plimsoll[bot]";
 
 /// A server may cap `per_page`. With this cap, nearly every test reads several pages.
 const PAGE_ITEMS: usize = 2;
@@ -33,14 +36,19 @@ pub(super) struct Server {
 
 #[derive(Default)]
 pub(super) struct State {
-    lists: BTreeMap<String, Vec<Value>>,
-    /// Requests whose target contains the key get this status and these header lines.
+    pub(super) lists: BTreeMap<String, Vec<Value>>,
+    /// Single pull requests, by their paths below the repository.
+    pub(super) items: BTreeMap<String, Value>,
+    last_comment: u64,
+    /// Requests whose method and target contain the key get this status and these header lines.
     pub(super) faults: BTreeMap<&'static str, (u16, String)>,
     pub(super) requests: Vec<Request>,
 }
 
 pub(super) struct Request {
     pub(super) target: String,
+    pub(super) headers: Vec<String>,
+    pub(super) body: String,
     pub(super) status: u16,
     pub(super) at: Instant,
 }
@@ -81,13 +89,19 @@ impl Server {
 }
 
 fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
-    let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
+    let mut reader = BufReader::new(stream);
     loop {
-        let target = lines.next()?.split(' ').nth(1)?.to_owned();
-        let headers: Vec<String> = lines.by_ref().take_while(|line| !line.is_empty()).collect();
+        let mut lines = reader.by_ref().lines().map_while(Result::ok);
+        let first = lines.next()?;
+        let (method, target) = first.rsplit_once(' ')?.0.split_once(' ')?;
+        let headers: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        let length = headers.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let mut sent = vec![0; length.unwrap_or(0)];
+        reader.read_exact(&mut sent).ok()?;
+        let sent = String::from_utf8(sent).ok()?;
         let mut state = state.lock().ok()?;
-        let (status, head, body) = state.answer(&target, &headers);
-        state.requests.push(Request { target, status, at: Instant::now() });
+        let (status, head, body) = state.answer(method, target, &headers, &sent);
+        state.requests.push(Request { target: target.to_owned(), headers, body: sent, status, at: Instant::now() });
         stream
             .write_all(format!("HTTP/1.1 {status} \r\n{head}content-length: {}\r\n\r\n{body}", body.len()).as_bytes())
             .ok()?;
@@ -95,15 +109,57 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
 }
 
 impl State {
-    fn answer(&self, target: &str, headers: &[String]) -> (u16, String, String) {
+    pub(super) fn comment(&mut self, list: &str, author: &str, body: &Value) {
+        self.last_comment += 1;
+        let (user, name) = if list.ends_with("notes") { ("author", "username") } else { ("user", "login") };
+        let comment = json!({"id": self.last_comment, "body": body, user: {name: author}});
+        self.lists.entry(list.to_owned()).or_default().push(comment);
+    }
+
+    /// Creates, edits or deletes a comment, and returns the status.
+    fn write(&mut self, method: &str, path: &[&str], sent: &str) -> u16 {
+        let body = &serde_json::from_str::<Value>(sent).unwrap()["body"];
+        let is_meant = |comment: &Value| comment["id"].as_u64() == path.last().unwrap().parse().ok();
+        match (method, path) {
+            ("POST", ["issues", _, "comments"] | ["merge_requests", _, "notes"]) => {
+                self.comment(&path.join("/"), USER, body);
+                201
+            }
+            ("PATCH", ["issues", "comments", _]) | ("PUT", ["merge_requests", _, "notes", _]) => {
+                self.lists.values_mut().flatten().find(|comment| is_meant(comment)).unwrap()["body"] = body.clone();
+                200
+            }
+            ("DELETE", ["issues", "comments", _] | ["merge_requests", _, "notes", _]) => {
+                self.lists.values_mut().for_each(|list| list.retain(|comment| !is_meant(comment)));
+                204
+            }
+            _ => 404,
+        }
+    }
+
+    fn answer(&mut self, method: &str, target: &str, headers: &[String], sent: &str) -> (u16, String, String) {
+        if target.starts_with("/hook/") {
+            return (204, String::new(), String::new());
+        }
         if !headers.contains(&format!("authorization: Bearer {TOKEN}")) {
             return (401, String::new(), String::new());
         }
-        if let Some((_, (status, head))) = self.faults.iter().find(|(text, _)| target.contains(**text)) {
+        if let Some((_, (status, head))) =
+            self.faults.iter().find(|(text, _)| format!("{method} {target}").contains(**text))
+        {
             return (*status, head.clone(), String::new());
         }
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let (content, link) = match &path.split('/').collect::<Vec<_>>()[..] {
+            ["", "user"] => (json!({"login": USER, "username": USER}), String::new()),
+            ["", "graphql"] => (json!({"data": {"viewer": {"login": USER}}}), String::new()),
+            ["", "repos", _, _, rest @ ..] | ["", "projects", _, rest @ ..] if method != "GET" => {
+                return (self.write(method, rest, sent), String::new(), String::new());
+            }
+            [.., list @ ("pulls" | "merge_requests"), number] => match self.items.get(&format!("{list}/{number}")) {
+                Some(item) => (item.clone(), String::new()),
+                None => return (404, String::new(), String::new()),
+            },
             ["", "projects", _, "pipelines", id] => (self.lists[&format!("pipelines/{id}")][0].clone(), String::new()),
             ["", "repos", _, _, list @ ..] | ["", "projects" | "repositories", _, list @ ..] => {
                 self.page(&list.join("/"), query)

@@ -42,7 +42,7 @@ pub(super) struct Team {
     pub(super) server: Server,
     /// The commits of `main`, oldest first.
     pub(super) commits: [String; 3],
-    forge: &'static str,
+    pub(super) forge: &'static str,
     checks: &'static [&'static str],
 }
 

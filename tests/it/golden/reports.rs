@@ -1,10 +1,11 @@
 //! The commands, events and rows of deployments with a time and of reported verdicts, and the records of a backlog.
 
 use plimsoll_domain::id::LedgerId;
+use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
 use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Source, Target};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::{self, Action, CheckResult, Colour, CommitId, Label, QueueName};
-use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Row, State, decide};
+use plimsoll_domain::ledger::{CommandBody, Decision, Expected, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::ledger::{
     Question, decode_backlog_bounds, decode_kept_command, decode_question, encode_backlog_bounds, encode_kept_command,
@@ -84,4 +85,31 @@ fn golden_records_of_a_backlog() {
     expect_record("backlog-bounds", &(7..300), &encode_backlog_bounds(&(7..300)), |bytes| {
         decode_backlog_bounds(bytes).unwrap()
     });
+}
+
+#[test]
+fn golden_command_event_and_rows_of_an_announcement() {
+    let advance = |number, up_to| {
+        let cursor =
+            Cursor { consumer: Consumer::parse("webhook:chat").unwrap(), since: NOW, up_to: Sequence::new(up_to) };
+        let environment = EnvironmentName::parse("production").unwrap();
+        let baseline = Some(Baseline { environment, subject: Subject::parse("acme/web@aaaaaaa").unwrap() });
+        command(number, CommandBody::Announcements(Advance { cursor, baseline }))
+    };
+    let mut state = State::default();
+    let Ok(Decision::Event(event)) = decide(&state, &advance(1, 7), NOW) else { panic!("no event") };
+    state.fold(&event);
+    expect_record("announcement-event", &event, &encode_event(&RecordedEvent::from(&event)), |bytes| {
+        decode_event(bytes).unwrap().event().unwrap()
+    });
+    // A former leader's command must leave the rows as they are.
+    if let Ok(Decision::Event(event)) = decide(&state, &advance(2, 6), NOW) {
+        state.fold(&event);
+    }
+    for (number, row) in (1..).zip(state.rows().filter(|row| !matches!(row, Row::StreamHead(_) | Row::Answer(..)))) {
+        expect_record(&format!("announcement-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
+    }
+    assert_eq!(known_since(&advance(1, 7).body), 12);
+    let question = Question::Commands { ledger: LedgerId::new(7), commands: vec![advance(1, 7)] };
+    expect_frame(12, "ledger-asks-announcement", &question, &encode_question(&question), decode_question);
 }

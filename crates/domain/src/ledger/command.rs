@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::text::TEXT_WITHIN_BYTES_MAX;
-use super::{directives, environments, packages, validation};
+use super::{announcements, directives, environments, packages, validation};
 use crate::digester::Digester;
 use crate::id::{TenantId, check_plain, check_printable_ascii};
 use crate::newtype::text_newtype;
@@ -65,6 +65,7 @@ pub enum CommandBody {
     Packages(packages::Command),
     Validation(validation::Command),
     Environments(environments::Command),
+    Announcements(announcements::Advance),
 }
 
 impl From<environments::Command> for CommandBody {
@@ -99,6 +100,7 @@ impl CommandBody {
             Self::Packages(command) => command.digest(),
             Self::Validation(command) => command.digest(),
             Self::Environments(command) => command.digest(),
+            Self::Announcements(advance) => advance.digest(),
         }
     }
 
@@ -106,7 +108,7 @@ impl CommandBody {
     pub const fn text(&self) -> Option<&Arc<str>> {
         match self {
             Self::Directives(command) => command.goal(),
-            Self::Packages(_) | Self::Validation(_) | Self::Environments(_) => None,
+            Self::Packages(_) | Self::Validation(_) | Self::Environments(_) | Self::Announcements(_) => None,
         }
     }
 
@@ -117,6 +119,7 @@ impl CommandBody {
             Self::Packages(command) => command.event_bytes(),
             Self::Validation(command) => command.event_bytes(),
             Self::Environments(command) => command.event_bytes(),
+            Self::Announcements(_) => announcements::Advance::EVENT_BYTES,
         }
     }
 }

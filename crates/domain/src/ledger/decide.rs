@@ -44,6 +44,7 @@ pub fn decide<State: Rows>(state: &State, command: &Command, now: UnixNanos) -> 
         CommandBody::Packages(body) => packages::judge(state, body, sequence, times)?,
         CommandBody::Validation(body) => validation::judge(state, body, sequence, times)?,
         CommandBody::Environments(body) => environments::judge(state, body, sequence, &origin)?,
+        CommandBody::Announcements(advance) => advance.judge(state)?,
     };
     Ok(match (judged, &command.id) {
         (Ruling::Refused(refusal), _) => Decision::Refused(refusal),

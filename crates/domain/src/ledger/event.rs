@@ -3,7 +3,7 @@
 use super::command::{Actor, CommandId};
 use super::numbers::Sequence;
 use super::text::Text;
-use super::{directives, environments, packages, validation};
+use super::{announcements, directives, environments, packages, validation};
 use crate::id::LedgerId;
 use crate::timestamp::UnixNanos;
 
@@ -42,6 +42,7 @@ pub enum EventBody {
     Packages(packages::Event),
     Validation(Box<validation::Event>),
     Environments(environments::Event),
+    Announcements(announcements::Advance),
 }
 
 impl Event {
@@ -53,6 +54,7 @@ impl Event {
             | EventBody::Packages(_)
             | EventBody::Validation(_)
             | EventBody::Environments(_)
+            | EventBody::Announcements(_)
             | EventBody::EpochBegun { .. }
             | EventBody::FoundDone { .. } => None,
         }
@@ -66,6 +68,7 @@ impl Event {
             | EventBody::Packages(_)
             | EventBody::Validation(_)
             | EventBody::Environments(_)
+            | EventBody::Announcements(_)
             | EventBody::EpochBegun { .. } => self.sequence,
         }
     }

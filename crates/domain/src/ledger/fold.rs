@@ -38,6 +38,7 @@ pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<Chan
         EventBody::Packages(body) => packages::fold(state, event, body)?,
         EventBody::Validation(body) => validation::fold(state, body)?,
         EventBody::Environments(body) => environments::fold(state, event, body)?,
+        EventBody::Announcements(advance) => advance.fold(),
     };
     epochs::lift_package_versions(state, &mut changes)?;
     let answer = Answer { command_digest: event.origin.command_digest, by: event.answered_by() };

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use super::announcements::{Baseline, Consumer, Cursor};
 use super::command::CommandId;
 use super::directives::{
     Directive, DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId, Revision,
@@ -68,6 +69,8 @@ pub enum Key {
     /// The event that has recorded such a report.
     DeploymentReport(EnvironmentName, ReportId),
     Timeline(EnvironmentName),
+    AnnouncementCursor(Consumer),
+    Baseline(Consumer, EnvironmentName),
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -103,6 +106,8 @@ pub enum Row {
     Epochs(Epochs),
     DeploymentReport(EnvironmentName, ReportId, Sequence),
     Timeline(Timeline),
+    AnnouncementCursor(Cursor),
+    Baseline(Consumer, Baseline),
 }
 
 /// The stored answer for a retry of a command.
@@ -204,6 +209,8 @@ impl Row {
             Self::DeploymentReport(name, report, _) => Key::DeploymentReport(name.clone(), *report),
             Self::Timeline(timeline) => Key::Timeline(timeline.name.clone()),
             Self::Epochs(_) => Key::Epochs,
+            Self::AnnouncementCursor(cursor) => Key::AnnouncementCursor(cursor.consumer.clone()),
+            Self::Baseline(consumer, baseline) => Key::Baseline(consumer.clone(), baseline.environment.clone()),
         }
     }
 }
@@ -271,6 +278,8 @@ readers! {
     environment(Key::Environment(name.clone()), name: &EnvironmentName) -> Environment(environment: Environment);
     timeline(Key::Timeline(name.clone()), name: &EnvironmentName) -> Timeline(timeline: Timeline);
     deployment_report(Key::DeploymentReport(name.clone(), id), name: &EnvironmentName, id: ReportId) -> DeploymentReport(by: Sequence);
+    announcement_cursor(Key::AnnouncementCursor(consumer.clone()), consumer: &Consumer) -> AnnouncementCursor(cursor: Cursor);
+    baseline(Key::Baseline(consumer.clone(), name.clone()), consumer: &Consumer, name: &EnvironmentName) -> Baseline(baseline: Baseline);
     package(Key::Package(id), id: PackageId) -> Package(package: Package);
     deleted_package(Key::DeletedPackage(id), id: PackageId) -> DeletedPackage(deleted: DeletedPackage);
     file(Key::File(package, path.clone()), package: PackageId, path: &RelativePath) -> File(file: File);

@@ -102,14 +102,13 @@ impl State {
                 Row::DeletedPackage(deleted) => self.check_deleted(deleted),
                 Row::Validation(name, row) => validation::check(&QueueState { tenant: self, name }, row),
                 Row::Merge(merge) => self.check_has(&Row::MergedBy(merge.commit.clone(), merge.url.clone())),
-                Row::MergedBy(commit, url) => {
-                    let merge = self.rows.get(&Key::Merge(url.clone()));
-                    assert!(matches!(merge, Some(Row::Merge(merge)) if merge.commit == *commit), "{url} has {merge:?}");
-                }
+                Row::MergedBy(commit, url) => self.check_merged_by(commit, url),
                 Row::Environment(one) => self.check_has(&Row::Deployment(one.name.clone(), one.current.clone())),
                 Row::Epochs(epochs) => assert!(epochs.0.is_sorted_by_key(|epoch| epoch.floor), "{epochs:?} go back"),
                 Row::Timeline(timeline) => self.check_timeline(timeline),
                 Row::DeploymentReport(..)
+                | Row::AnnouncementCursor(_)
+                | Row::Baseline(..)
                 | Row::StreamHead(_)
                 | Row::Revision(_)
                 | Row::PullRequest(_)
@@ -120,6 +119,11 @@ impl State {
 
     fn check_has(&self, row: &Row) {
         assert_eq!(self.rows.get(&row.key()), Some(row));
+    }
+
+    fn check_merged_by(&self, commit: &validation::CommitId, url: &PullRequestUrl) {
+        let merge = self.rows.get(&Key::Merge(url.clone()));
+        assert!(matches!(merge, Some(Row::Merge(merge)) if merge.commit == *commit), "{url} has {merge:?}");
     }
 
     fn check_written_by(&self, event: Sequence, id: &DirectiveId) {

@@ -38,7 +38,7 @@ pub(crate) fn short_name(environment: &Environment) -> Option<EnvironmentName> {
 }
 
 /// The repository that the report of what runs has named.
-pub(super) fn repository_of(environment: &Environment) -> Option<RepositoryName> {
+pub(crate) fn repository_of(environment: &Environment) -> Option<RepositoryName> {
     let subject = environment.current.subject.as_str();
     match CommitRef::at_end_of(subject) {
         Some(commit) => commit.named().cloned(),

@@ -156,7 +156,7 @@ impl<'a> Environments<'a> {
     }
 
     /// To be read after the deployments whose versions are wanted.
-    pub(super) fn epochs(&self) -> Result<Epochs, LedgerError> {
+    pub(crate) fn epochs(&self) -> Result<Epochs, LedgerError> {
         epochs(&self.ledger.tenant(self.tenant))
     }
 
@@ -168,7 +168,7 @@ impl<'a> Environments<'a> {
         }
     }
 
-    pub(super) fn deployment_json(&self, deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
+    pub(crate) fn deployment_json(&self, deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
         let package = deployment.package.as_ref();
         let commit = CommitRef::at_end_of(deployment.subject.as_str());
         let pending = self.pending_events.contains_key(&deployment.sequence);

@@ -7,9 +7,10 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use http::{HeaderValue, header};
+use http::{HeaderValue, Method, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::client::link_header;
@@ -52,6 +53,12 @@ struct Cached {
 struct Page<Content> {
     content: Content,
     next_query: Option<String>,
+}
+
+enum Request<'a> {
+    /// It is conditional if there is an entity tag.
+    Get(Option<&'a HeaderValue>),
+    Write(Method, &'a Value),
 }
 
 impl Listing<'_> {
@@ -97,9 +104,13 @@ impl Listing<'_> {
         Ok(items)
     }
 
+    pub(super) async fn write(&mut self, method: Method, path: &str, body: &Value) -> Result<(), PollError> {
+        self.send(path, Request::Write(method, body)).await.map(drop)
+    }
+
     async fn page<Content: Resource>(&mut self, path: &str) -> Result<Page<Content>, PollError> {
         let (tag, cached) = self.cache.get(path).unzip();
-        let Some(answer) = self.get(path, tag.as_ref()).await? else {
+        let Some(answer) = self.send(path, Request::Get(tag.as_ref())).await? else {
             return cached.ok_or_else(|| PollError::Failed("an unconditional request got status 304".to_owned()));
         };
         // The parser's own message may quote the body.
@@ -114,12 +125,16 @@ impl Listing<'_> {
         Ok(page)
     }
 
-    /// `None` if the page still has this entity tag.
-    async fn get(&mut self, path: &str, tag: Option<&HeaderValue>) -> Result<Option<Answer>, PollError> {
+    /// `None` if the page still has the request's entity tag.
+    async fn send(&mut self, path: &str, request: Request<'_>) -> Result<Option<Answer>, PollError> {
         let root = self.options.api.path();
         let mut path = format!("{root}{}{path}", self.options.forge.path_of(&self.options.path));
         for _ in 0..=REDIRECTS_MAX {
-            match self.client.get(&path, tag).await? {
+            let found = match &request {
+                Request::Get(tag) => self.client.get(&path, *tag).await?,
+                Request::Write(method, body) => self.client.write(method.clone(), &path, body).await?,
+            };
+            match found {
                 Found::Content(answer) => return Ok(Some(answer)),
                 Found::Unchanged => return Ok(None),
                 Found::Moved(to) if to.starts_with(&format!("{root}/")) => path = to,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use plimsoll_domain::history::matches_pattern;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
 
 use super::client::address::ApiAddress;
@@ -21,6 +22,8 @@ pub(crate) struct ForgeOptions {
     pub(crate) token_file: Option<PathBuf>,
     /// Patterns of the environments that count.
     pub(super) deployments: Vec<String>,
+    /// The environments that the comment on a pull request lists. Without any, there are no comments.
+    pub(crate) comment: Vec<EnvironmentName>,
     /// The interval of the poller; `None` turns it off.
     pub(super) poll: Option<Duration>,
 }

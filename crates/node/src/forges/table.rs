@@ -18,6 +18,9 @@ use crate::validation::QueueSettings;
 /// Each pattern can cost a request in every poll.
 const PATTERNS_MAX: usize = 64;
 
+/// Each environment is a line of a comment.
+const COMMENTED_MAX: usize = 64;
+
 /// The connection that an entry of `[[repositories]]` asks for.
 pub(crate) fn of_repository(
     fields: &Fields<'_>,
@@ -28,7 +31,8 @@ pub(crate) fn of_repository(
     let api = fields.text("forge_api", ApiAddress::parse)?;
     let token_file = fields.text("forge_token_file", path)?;
     let deployments = fields.value("deployments", patterns)?.unwrap_or_default();
-    if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() {
+    let comment = fields.value("comment", names)?.unwrap_or_default();
+    if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() && comment.is_empty() {
         return Ok(None);
     }
     let origin = origin(&git.location);
@@ -42,7 +46,10 @@ pub(crate) fn of_repository(
     let path = path_at(&api, settings.name.as_deref(), &git.location);
     let path = path.ok_or("name: must be the path of the repository at its forge, such as acme/web")?;
     let token_file = token_file.or_else(|| git.token_file.clone());
-    Ok(Some(ForgeOptions { forge, api, path, token_file, deployments, poll: settings.poll }))
+    if token_file.is_none() && !comment.is_empty() {
+        return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
+    }
+    Ok(Some(ForgeOptions { forge, api, path, token_file, deployments, comment, poll: settings.poll }))
 }
 
 /// The connection that a queue with `checks` implies at a public service.
@@ -57,6 +64,7 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
         path,
         token_file: git.token_file.clone(),
         deployments: Vec::new(),
+        comment: Vec::new(),
         poll: queue.poll,
     })
 }
@@ -67,6 +75,16 @@ fn patterns(list: &Value) -> Result<Vec<String>, String> {
     values.and_then(|values| values.iter().map(pattern).collect()).ok_or_else(|| {
         format!(
             r#"must be a list of at most {PATTERNS_MAX} names of environments, such as ["staging", "production-*"]"#
+        )
+    })
+}
+
+fn names(list: &Value) -> Result<Vec<EnvironmentName>, String> {
+    let name = |value: &Value| EnvironmentName::parse(value.as_str().filter(|text| !text.contains('*'))?).ok();
+    let values = list.as_array().filter(|values| values.len() <= COMMENTED_MAX);
+    values.and_then(|values| values.iter().map(name).collect()).ok_or_else(|| {
+        format!(
+            r#"must be a list of at most {COMMENTED_MAX} names without patterns, such as ["staging", "production"]"#
         )
     })
 }
@@ -151,6 +169,8 @@ mod tests {
             ("git = 'web', forge = 'gitea', forge_api = 'https://a.example'", "name"),
             ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
             ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
+            ("git = 'https://github.com/a/b', comment = ['eu-*']", "comment"),
+            ("git = 'https://github.com/a/b', comment = ['a']", "forge_token_file"),
         ] {
             let error = connection(keys).unwrap_err();
             assert!(error.contains(&format!("repository 1: {key}: ")), "{error}");

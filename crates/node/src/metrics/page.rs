@@ -5,7 +5,7 @@ use plimsoll_cluster::blobs::BlobStore;
 use super::Metrics;
 use crate::app::App;
 use crate::backup::last_backup;
-use crate::{reports, repositories};
+use crate::{reports, repositories, whereabouts};
 
 pub(crate) async fn render(app: &App) -> String {
     let mut text =
@@ -21,5 +21,6 @@ pub(crate) async fn render(app: &App) -> String {
     app.metrics.render_validation(&mut text, &app.queues).await;
     repositories::metrics::render(&app.repositories, &mut text);
     reports::metrics::render(app, &mut text);
+    whereabouts::metrics::render(app, &mut text).await;
     text
 }

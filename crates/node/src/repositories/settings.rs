@@ -28,6 +28,7 @@ const KEYS: &[&str] = &[
     "forge_api",
     "forge_token_file",
     "deployments",
+    "comment",
 ];
 
 /// Each repository has a task, a mirror and a graph at every node.

@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::announcements::announcer::announcers;
 use crate::app::App;
 use crate::environments::version_url::VersionPoller;
 use crate::forges;
@@ -33,6 +34,7 @@ use crate::packages::expiry::{self, GracePeriod};
 use crate::platform::ObjectStore;
 use crate::repositories::all::Repositories;
 use crate::repositories::fetching;
+use crate::validation::leader::webhooks::Webhook;
 use crate::validation::queues::Queues;
 use crate::validation::{ValidationSetup, leader};
 use crate::whereabouts::lookup::Indexes;
@@ -172,6 +174,21 @@ pub(crate) fn start_reports(background: &mut Background, app: &App, connector: O
             health: app.sources.get(&settings.tenant, SourceKind::VersionUrl, settings.name.as_str()),
         };
         background.spawn(poller.run());
+    }
+}
+
+/// Starts to tell pull requests and webhooks about deployments. A drill has no connector, and so tells nothing.
+pub(crate) fn start_announcements(
+    background: &mut Background,
+    app: &App,
+    webhooks: &[Arc<Webhook>],
+    connector: Option<&Arc<dyn Connector>>,
+) {
+    let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
+    let https = LazyCell::new(|| Https::of_the_system().ok());
+    let dialer = || Dialer { connector: Arc::clone(connector), https: https.clone() };
+    for announcer in announcers(app, ledger, webhooks, dialer) {
+        background.spawn(announcer.run());
     }
 }
 

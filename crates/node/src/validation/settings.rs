@@ -9,7 +9,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
 use toml::Value;
 
-use super::leader::webhooks::WebhookOptions;
+use super::leader::webhooks::{DEPLOYED, VALIDATION_EVENTS, WebhookOptions};
 use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
 use super::{QueueSettings, ValidationOptions};
@@ -127,7 +127,7 @@ fn github_actions(table: &Value, branch: &str, github_api: &ApiAddress) -> Resul
 }
 
 fn webhook(table: &Value) -> Result<WebhookOptions, String> {
-    let fields = Fields::new(table, &["name", "url", "secret_file", "tenant", "queues"])?;
+    let fields = Fields::new(table, &["name", "url", "secret_file", "tenant", "queues", "events"])?;
     Ok(WebhookOptions {
         name: fields.required_text("name", webhook_name)?,
         url: fields.required_text("url", Url::parse)?,
@@ -135,6 +135,7 @@ fn webhook(table: &Value) -> Result<WebhookOptions, String> {
         tenant: fields.text("tenant", TenantId::parse)?,
         queues: fields
             .value("queues", |list| queue_names(list).ok_or("must be a list of one or more names of queues"))?,
+        events: fields.value("events", event_types)?.unwrap_or_else(|| VALIDATION_EVENTS.into()),
     })
 }
 
@@ -142,6 +143,15 @@ fn webhook_name(text: &str) -> Result<Label, &'static str> {
     let name = Label::new(text);
     let is_valid = (1..=64).contains(&text.len()) && name.as_str() == text;
     is_valid.then_some(name).ok_or("must have 1 to 64 bytes, without control characters or surrounding spaces")
+}
+
+fn event_types(list: &Value) -> Result<Vec<&'static str>, String> {
+    let all = [&VALIDATION_EVENTS[..], &[DEPLOYED]].concat();
+    let known = |value: &Value| all.iter().copied().find(|kind| value.as_str() == Some(kind));
+    let values = list.as_array().filter(|values| !values.is_empty());
+    values
+        .and_then(|values| values.iter().map(known).collect())
+        .ok_or_else(|| format!("must be a list of one or more of {all:?}"))
 }
 
 fn queue_names(list: &Value) -> Option<Vec<QueueName>> {

@@ -1,9 +1,12 @@
 //! Finds the commit that one side of a comparison names: an environment first, then `green`, a tag, a branch, or a commit.
 
+use std::iter;
 use std::sync::Arc;
 
 use plimsoll_domain::history::Vertex;
-use plimsoll_domain::ledger::environments::{Environment, EnvironmentName};
+use plimsoll_domain::ledger::Sequence;
+use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{ComparisonSide, SideKind};
@@ -16,10 +19,20 @@ use crate::repositories::all::Repositories;
 const KINDS: [SideKind; 5] =
     [SideKind::Environment, SideKind::Green, SideKind::Tag, SideKind::Branch, SideKind::Commit];
 
+/// How many deployments of an environment are read, as in an answer of `where`.
+const DEPLOYMENTS_MAX: usize = 30;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Side {
     pub(crate) kind: SideKind,
     pub(crate) name: String,
+    pub(crate) commit: Vertex,
+}
+
+/// A deployment of a known commit.
+pub(crate) struct DeployedCommit {
+    pub(crate) sequence: Sequence,
+    pub(crate) at: UnixNanos,
     pub(crate) commit: Vertex,
 }
 
@@ -96,7 +109,21 @@ impl Sides<'_> {
         Ok(found)
     }
 
-    fn of_environment(&self, environment: &Environment) -> Option<Side> {
+    /// The known commits among the latest deployments of an environment, from its current one backwards.
+    pub(crate) fn deployed_commits(
+        &self,
+        environment: &Environment,
+    ) -> impl Iterator<Item = Result<DeployedCommit, LedgerError>> {
+        let Environment { name, created_by, current, .. } = environment;
+        let known = move |Deployment { sequence, subject, deployed_at: at, .. }| {
+            let commit = self.comparer.commit_of(self.repositories, &subject)?;
+            (sequence >= *created_by).then_some(DeployedCommit { sequence, at, commit })
+        };
+        let all = iter::once(Ok(current.clone())).chain(self.environments.history(name, Some(current.place())));
+        all.take(DEPLOYMENTS_MAX).filter_map(move |deployment| deployment.map(known).transpose())
+    }
+
+    pub(super) fn of_environment(&self, environment: &Environment) -> Option<Side> {
         let commit = self.comparer.commit_of(self.repositories, &environment.current.subject)?;
         Some(Side { kind: SideKind::Environment, name: environment.name.to_string(), commit })
     }

@@ -72,6 +72,8 @@ const TIMED_DEPLOYMENT: u8 = 33;
 const DEPLOYMENT_REPORT: u8 = 34;
 const TIMELINE: u8 = 35;
 const CHECKS: u8 = 36;
+const ANNOUNCEMENT_CURSOR: u8 = 37;
+const BASELINE: u8 = 38;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -237,6 +239,10 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
             key(tenant, &[&[DEPLOYMENT_REPORT], name.as_str().as_bytes(), &[0], &report(*id)])
         }
         Key::Timeline(name) => key(tenant, &[&[TIMELINE], name.as_str().as_bytes()]),
+        Key::AnnouncementCursor(consumer) => key(tenant, &[&[ANNOUNCEMENT_CURSOR], consumer.as_str().as_bytes()]),
+        Key::Baseline(consumer, name) => {
+            key(tenant, &[&[BASELINE], consumer.as_str().as_bytes(), &[0], name.as_str().as_bytes()])
+        }
         Key::Epochs => key(tenant, &[&[EPOCHS]]),
         Key::Deployment(name, event) => {
             key(tenant, &[&[DEPLOYMENT], name.as_str().as_bytes(), &[0], &event.number().to_be_bytes()])

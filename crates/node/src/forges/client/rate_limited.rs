@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderValue, Method, StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
@@ -101,10 +101,29 @@ impl RateLimitedClient {
 
     /// Sends a `GET`, which is conditional if there is an entity tag.
     pub(crate) async fn get(&mut self, path: &str, known: Option<&HeaderValue>) -> Result<Found, PollError> {
-        if let Some(wait) = self.limit.wait() {
-            return Err(PollError::Limited(wait));
-        }
-        let answer = match self.api.get(path, known).await {
+        self.check_limit()?;
+        let answered = self.api.get(path, known).await;
+        self.classify(answered)
+    }
+
+    /// Sends a write once. After an error it may still have taken effect.
+    pub(crate) async fn write(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: &serde_json::Value,
+    ) -> Result<Found, PollError> {
+        self.check_limit()?;
+        let answered = self.api.write(method, path, body).await;
+        self.classify(answered)
+    }
+
+    fn check_limit(&self) -> Result<(), PollError> {
+        self.limit.wait().map_or(Ok(()), |wait| Err(PollError::Limited(wait)))
+    }
+
+    fn classify(&mut self, answered: Result<Answer, Unanswered>) -> Result<Found, PollError> {
+        let answer = match answered {
             Ok(answer) => answer,
             Err(error @ (Unanswered::TooLong(_) | Unanswered::Path(_))) => {
                 self.count(Outcome::Failed);

@@ -59,7 +59,7 @@ impl ResponseClass {
     /// Reads an answer that has come at `now`.
     pub(super) fn of(status: StatusCode, headers: &HeaderMap, body: &[u8], now: UnixNanos) -> Self {
         match status.as_u16() {
-            200 | 202 | 204 => Self::Content,
+            200..=202 | 204 => Self::Content,
             304 => Self::Unchanged,
             301 | 302 | 307 | 308 => Self::Moved,
             401 => Self::Refused,

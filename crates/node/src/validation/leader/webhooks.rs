@@ -19,7 +19,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use tokio::time::sleep;
 
 use self::backlog::Backlog;
-use self::message::Message;
+pub(crate) use self::message::{DEPLOYED, Message, VALIDATION_EVENTS};
 pub(crate) use self::webhook::{Webhook, WebhookOptions};
 use crate::validation::error::QueueError;
 use crate::validation::queue_handle::QueueHandle;
@@ -64,7 +64,10 @@ async fn follow(queue: &QueueHandle, webhook: &Webhook, node_started_at: UnixNan
         };
         let event = queue.event(sequence)?;
         for notice in &event.notices {
-            webhook.deliver(&queue.read(|state| Message::new(&queue.settings, state, &event, notice)).await?).await;
+            let message = queue.read(|state| Message::new(&queue.settings, state, &event, notice)).await?;
+            if webhook.options.events.contains(&message.kind) {
+                webhook.deliver(&message).await;
+            }
         }
         backlog.remove_oldest();
     }

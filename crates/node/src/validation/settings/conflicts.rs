@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::http::remote_server::Url;
-use crate::validation::leader::webhooks::WebhookOptions;
+use crate::validation::leader::webhooks::{DEPLOYED, WebhookOptions};
 use crate::validation::options::QueueOptions;
 
 pub(super) fn check(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Result<(), String> {
@@ -77,6 +77,9 @@ fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Resul
         if !names.insert(name) {
             return Err(format!("webhook {name:?}: name: must be unique"));
         }
+        if webhook.queues.is_some() && webhook.events == [DEPLOYED] {
+            return Err(format!("webhook {name:?}: queues: must not be set, as deployments belong to no queue"));
+        }
         let covered = queues.iter().filter(|queue| webhook.covers(&queue.settings));
         let count = covered.clone().count();
         let covered: BTreeSet<_> = covered.map(|queue| &queue.settings.name).collect();
@@ -88,7 +91,7 @@ fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Resul
                 "webhook {name:?}: tenant: must be set, because several tenants have one of its queues"
             ));
         }
-        if webhook.tenant.is_some() && covered.is_empty() {
+        if webhook.tenant.is_some() && covered.is_empty() && !webhook.events.contains(&DEPLOYED) {
             return Err(format!("webhook {name:?}: tenant: must have a queue"));
         }
     }

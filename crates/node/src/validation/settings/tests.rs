@@ -173,6 +173,7 @@ fn a_webhook_has_its_own_name_and_selects_existing_queues() {
     {
         refuses(&file(line), &format!("webhook \"chat\": {}: must ", line.split(' ').next().unwrap()));
     }
+    refuses(&file("events = ['deployed']"), "webhook \"chat\": events: must ");
     refuses(&file("name = ''"), "webhook \"\": name: must ");
     refuses(&(file("") + &webhook("")), "webhook \"chat\": name: must be unique");
 }

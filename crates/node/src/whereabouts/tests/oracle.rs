@@ -114,7 +114,8 @@ impl<'a> Oracle<'a> {
                 EventBody::Environments(environments::Event::Deleted(name, _)) => {
                     oracle.environments.retain(|(_, other), _| other != name.as_str());
                 }
-                EventBody::EpochBegun { .. }
+                EventBody::Announcements(_)
+                | EventBody::EpochBegun { .. }
                 | EventBody::FoundDone { .. }
                 | EventBody::Environments(environments::Event::Reported(..)) => {}
             }

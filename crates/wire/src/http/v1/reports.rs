@@ -38,7 +38,7 @@ impl VerdictReport {
 pub struct SourceStatus {
     /// Its tenant.
     pub tenant: String,
-    /// `webhook`, `poll` or `version_url`.
+    /// `webhook`, `poll`, `version_url` or `announcer`.
     #[schema(value_type = SourceKind)]
     pub kind: String,
     /// The forge, the repository or the environment.

@@ -122,9 +122,9 @@ open_enums! {
         Job = "job", Url = "url", Github = "github", Gitlab = "gitlab",
     }
 
-    /// A way in which facts reach a node from another system.
+    /// A way in which a node exchanges facts with another system.
     SourceKind {
-        Webhook = "webhook", Poll = "poll", VersionUrl = "version_url",
+        Webhook = "webhook", Poll = "poll", VersionUrl = "version_url", Announcer = "announcer",
     }
     /// The state of a request for a validation. All but the first two are final.
     RequestState {

@@ -6,6 +6,7 @@ mod validation;
 use std::borrow::Cow;
 
 use plimsoll_domain::id::{TenantId, TextRule};
+use plimsoll_domain::ledger::announcements::Advance;
 use plimsoll_domain::ledger::directives::{
     self, BranchName, Content, DirectiveId, NotAState, Patch, PullRequestState, PullRequestUrl, Report, RepositoryId,
     Title,
@@ -51,6 +52,7 @@ enum BodyV6<'a> {
     DeleteEnvironment(DeleteV10),
     TimedDeploy(DeployV10, Form<Timing>),
     TimedDeleteEnvironment(DeleteV10),
+    AdvanceAnnouncements(Form<Advance>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -123,6 +125,7 @@ impl<'a> From<&'a Command> for CommandV6<'a> {
                 CommandBody::Packages(body) => BodyV6::Packages(body.into()),
                 CommandBody::Validation(body) => BodyV6::Validation(body.queue.write(), body.action.write()),
                 CommandBody::Environments(body) => body.into(),
+                CommandBody::Announcements(advance) => BodyV6::AdvanceAnnouncements(advance.write()),
             },
         }
     }
@@ -283,6 +286,7 @@ impl TryFrom<BodyV6<'_>> for CommandBody {
             BodyV6::Validation(queue, action) => {
                 return Ok(QueueCommand { queue: field("queue", queue)?, action: field("action", action)? }.into());
             }
+            BodyV6::AdvanceAnnouncements(advance) => return Ok(Self::Announcements(field("advance", advance)?)),
             BodyV6::Deploy(deploy) => return deploy.read(None),
             BodyV6::TimedDeploy(deploy, timing) => return deploy.read(Some(field("timing", timing)?)),
             BodyV6::DeleteEnvironment(delete) | BodyV6::TimedDeleteEnvironment(delete) => {

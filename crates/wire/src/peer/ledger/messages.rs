@@ -169,6 +169,7 @@ pub const fn known_since(command: &CommandBody) -> u16 {
             environments::Command::Deploy { timing: Some(_), .. }
             | environments::Command::Delete { keeps_time: true, .. },
         )
+        | CommandBody::Announcements(_)
         | CommandBody::Validation(validation::Command {
             action: Action::Report { .. } | Action::CancelBuilds, ..
         }) => HAS_REPORTS,

@@ -1,7 +1,8 @@
-//! The forms of environments and their deployments, for rows and for the payloads of events.
+//! The forms of environments, their deployments and the announcements of those, for rows and for the payloads of events.
 //!
 //! **The names and the order of the fields below are the format.**
 
+use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
 use plimsoll_domain::ledger::environments::{
     Deletion, DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, ReportId, Reported, Source,
     Timeline, Timing,
@@ -31,6 +32,9 @@ structs! {
     Reported as ReportedV1 { name: EnvironmentName, deployment: Deployment, environment: Option<Environment> }
     Timeline as TimelineV1 { name: EnvironmentName, deletion: Option<Deletion>, reports: Vec<Deployment> }
     Deletion as DeletionV1 { sequence: Sequence, at: UnixNanos }
+    Advance as AdvanceV1 { cursor: Cursor, baseline: Option<Baseline> }
+    Cursor as CursorV1 { consumer: Consumer, since: UnixNanos, up_to: Sequence }
+    Baseline as BaselineV1 { environment: EnvironmentName, subject: Subject }
 }
 
 /// The row of a deployment that was reported without a time. Payloads need no such form, as they leave `report` out.

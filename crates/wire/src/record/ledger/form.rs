@@ -1,5 +1,6 @@
 //! Converts values of `domain` to plain texts, numbers and structs that serde can write, and validates them on the way back.
 
+use plimsoll_domain::ledger::announcements::Consumer;
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
@@ -93,6 +94,7 @@ scalars! {
     PullRequestUrl as String: ToString::to_string, |text| PullRequestUrl::parse(&text).ok();
     EnvironmentName as String: ToString::to_string, |text| EnvironmentName::parse(text).ok();
     EnvironmentUrl as String: ToString::to_string, |text| EnvironmentUrl::parse(text).ok();
+    Consumer as String: ToString::to_string, |text| Consumer::parse(text).ok();
     Source as String: |source| source.name().into(), |text| Source::parse(&text);
     AttemptOutcome as String: |outcome| outcome.name().into(), |text| AttemptOutcome::parse(&text);
     Colour as String: |colour| colour.name().into(), |text| [Colour::Green, Colour::Red].into_iter().find(|colour| colour.name() == text);

@@ -18,6 +18,7 @@ use thiserror::Error;
 
 pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
+use super::form::{self, Recorded as _};
 use crate::canonical::{NotCanonical, Value};
 
 const FOUND_DONE: &str = "v1.command.found_done";
@@ -28,9 +29,11 @@ const REPORTED: &str = "v1.pull_request.reported";
 const REPORTED_WITH_TIME: &str = "v2.pull_request.reported";
 const SEEN: &str = "v1.pull_request.seen";
 const MERGE_REPORTED: &str = "v1.pull_request.merge_reported";
+const ANNOUNCED: &str = "v1.announcements.advanced";
 
 /// The types of all events but those of packages, queues and environments.
-const ALL: [&str; 8] = [FOUND_DONE, EPOCH_BEGUN, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED];
+const ALL: [&str; 9] =
+    [FOUND_DONE, EPOCH_BEGUN, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED, ANNOUNCED];
 
 pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
 
@@ -97,6 +100,9 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
         EventBody::Environments(event) => {
             let (event_type, name, payload) = environments::write(event);
             (kind(event_type, "environment", name.to_string()), payload)
+        }
+        EventBody::Announcements(advance) => {
+            (kind(ANNOUNCED, "consumer", advance.cursor.consumer.to_string()), structs::to_payload(advance.write()))
         }
         EventBody::Packages(event) => packages::write(event),
         EventBody::Validation(event) => {
@@ -184,6 +190,10 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             url: PullRequestUrl::parse(subject).map_err(|_| EventError::Field("subject_id"))?,
             commit: fields.parsed("merge_commit", CommitId::parse)?.ok_or(EventError::Field("merge_commit"))?,
         }),
+        ANNOUNCED => {
+            let parsed = structs::from_payload(&Value::Map(fields.0)).and_then(|advance| form::read(advance).ok());
+            EventBody::Announcements(parsed.ok_or(EventError::Damaged(event.sequence))?)
+        }
         event_type if is_of_environments => {
             let parsed = environments::parse(event_type, subject, &Value::Map(fields.0));
             EventBody::Environments(parsed.ok_or(EventError::Damaged(event.sequence))?)

@@ -19,7 +19,9 @@ use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
 use self::pull_requests::{MergeCommitV1, RepositoryV1, SeenPullRequestV1};
-use super::environments::{DeploymentV1, DeploymentV2, EnvironmentV1, EnvironmentV2, ReportIdV1, TimelineV1};
+use super::environments::{
+    BaselineV1, CursorV1, DeploymentV1, DeploymentV2, EnvironmentV1, EnvironmentV2, ReportIdV1, TimelineV1,
+};
 use super::form::{Recorded as _, read};
 use super::validation::QueueRowV1;
 use super::{CommandIdV1, DigestV1, SCHEMA, TextV1};
@@ -61,6 +63,8 @@ enum RowV1<'a> {
     TimedDeployment(String, DeploymentV2),
     DeploymentReport(String, ReportIdV1, u64),
     Timeline(TimelineV1),
+    AnnouncementCursor(CursorV1),
+    Baseline(String, BaselineV1),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -266,6 +270,8 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Deployment(name, deployment) => RowV1::Deployment(name.write(), deployment.write().into()),
         Row::DeploymentReport(name, report, by) => RowV1::DeploymentReport(name.write(), report.write(), by.write()),
         Row::Timeline(timeline) => RowV1::Timeline(timeline.write()),
+        Row::AnnouncementCursor(cursor) => RowV1::AnnouncementCursor(cursor.write()),
+        Row::Baseline(consumer, baseline) => RowV1::Baseline(consumer.write(), baseline.write()),
         Row::Epochs(epochs) => RowV1::Epochs(epochs.0.iter().map(Into::into).collect()),
     };
     encode(SCHEMA, &row)
@@ -330,6 +336,8 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::TimedDeployment(name, deployment) => Row::Deployment(read(name)?, read(deployment)?),
         RowV1::DeploymentReport(name, report, by) => Row::DeploymentReport(read(name)?, read(report)?, read(by)?),
         RowV1::Timeline(timeline) => Row::Timeline(read(timeline)?),
+        RowV1::AnnouncementCursor(cursor) => Row::AnnouncementCursor(read(cursor)?),
+        RowV1::Baseline(consumer, baseline) => Row::Baseline(read(consumer)?, read(baseline)?),
         RowV1::Epochs(epochs) => Row::Epochs(Epochs(epochs.into_iter().map(Into::into).collect())),
         RowV1::RetainedPackage { package, environments } => {
             Row::Package(Package { environments, ..package.try_into()? })

@@ -76,7 +76,10 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
             package_id: environment.current.package.as_ref().map(|package| package.id.to_string()),
             ..new(ActivityKind::Environment, environment.name.as_str(), ActivityState::Deployed)
         }),
-        EventBody::Packages(_) | EventBody::EpochBegun { .. } | EventBody::FoundDone { .. } => None,
+        EventBody::Packages(_)
+        | EventBody::Announcements(_)
+        | EventBody::EpochBegun { .. }
+        | EventBody::FoundDone { .. } => None,
     };
     Ok(item.map(|item| Activity { at: event.origin.created_at.to_text(), region: region.map(String::from), ..item }))
 }

@@ -20,6 +20,7 @@ use super::server::{Handler, Reply, Server};
 use crate::forges::github::Secret;
 use crate::forges::signature;
 use crate::http::remote_server::Url;
+use crate::validation::leader::webhooks::VALIDATION_EVENTS;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::queue_handle::QueueHandle;
 
@@ -85,6 +86,7 @@ impl Receiver {
             secret_file: secret_file.path().to_owned(),
             tenant: None,
             queues: None,
+            events: VALIDATION_EVENTS.into(),
         };
         Self { webhook: Arc::new(Webhook::new(options, inbox.connector(), None)), inbox, secret_file }
     }

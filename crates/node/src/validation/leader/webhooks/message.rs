@@ -9,6 +9,16 @@ use serde_json::{Value, json};
 use crate::validation::queue_handle::LocalState;
 use crate::validation::setup::QueueSettings;
 
+const STARTED: &str = "validation.repository.started";
+const RECORDED: &str = "validation.repository.recorded";
+const CANCELLED: &str = "validation.repository.cancelled";
+
+/// The types that a webhook gets by default.
+pub(crate) const VALIDATION_EVENTS: [&str; 3] = [STARTED, RECORDED, CANCELLED];
+
+/// The type of a deployment, which a webhook has to ask for.
+pub(crate) const DEPLOYED: &str = "environment.deployed";
+
 /// The name under which the gRPC service answers, too.
 const SOURCE: &str = "stovepipe";
 
@@ -18,11 +28,11 @@ const VERSION: u32 = 0;
 /// The most commits that an event lists. With titles of usual length they take 20 kB.
 const COMMITS_MAX: usize = 100;
 
-pub(super) struct Message {
-    /// It depends only on the request, the type and the epoch, so a repeat has the same one.
-    pub(super) id: String,
-    pub(super) kind: &'static str,
-    pub(super) body: Bytes,
+pub(crate) struct Message {
+    /// It depends only on the subject, the type and the epoch, so a repeat has the same one.
+    pub(crate) id: String,
+    pub(crate) kind: &'static str,
+    pub(crate) body: Bytes,
 }
 
 impl Message {
@@ -33,9 +43,9 @@ impl Message {
         notice: &Notice,
     ) -> Result<Self, LedgerError> {
         let (kind, number) = match notice {
-            Notice::Started(request) => ("validation.repository.started", request),
-            Notice::Recorded { request, .. } => ("validation.repository.recorded", request),
-            Notice::Cancelled(request) => ("validation.repository.cancelled", request),
+            Notice::Started(request) => (STARTED, request),
+            Notice::Recorded { request, .. } => (RECORDED, request),
+            Notice::Cancelled(request) => (CANCELLED, request),
         };
         let request = event.requests.iter().find(|request| request.number == *number);
         let request = request.ok_or_else(|| state.tenant.damaged("an event lacks the request of its notice"))?;

@@ -15,7 +15,7 @@ use thiserror::Error;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-use super::message::Message;
+use super::message::{Message, VALIDATION_EVENTS};
 use crate::forges::github::Secret;
 use crate::forges::signature;
 use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
@@ -42,6 +42,8 @@ pub(crate) struct WebhookOptions {
     pub(crate) tenant: Option<TenantId>,
     /// `None` for all queues.
     pub(crate) queues: Option<Vec<QueueName>>,
+    /// The types of the events that it gets.
+    pub(crate) events: Vec<&'static str>,
 }
 
 impl WebhookOptions {
@@ -49,6 +51,7 @@ impl WebhookOptions {
     pub(crate) fn covers(&self, queue: &QueueSettings) -> bool {
         self.tenant.as_ref().is_none_or(|tenant| *tenant == queue.tenant)
             && self.queues.as_ref().is_none_or(|names| names.contains(&queue.name))
+            && self.events.iter().any(|kind| VALIDATION_EVENTS.contains(kind))
     }
 }
 
@@ -90,7 +93,7 @@ impl Webhook {
     }
 
     /// Posts a message until the receiver accepts it, or it is given up.
-    pub(super) async fn deliver(&self, message: &Message) {
+    pub(crate) async fn deliver(&self, message: &Message) {
         let since = Instant::now();
         let mut backoff = BACKOFF_MIN;
         while let Err(error) = self.post(message).await {

@@ -1,0 +1,37 @@
+//! Reads and advances the stored cursors.
+
+use super::{Advance, Consumer, Cursor};
+use crate::ledger::environments::EnvironmentName;
+use crate::ledger::event::EventBody;
+use crate::ledger::packages::Subject;
+use crate::ledger::rows::{self, Change, Row, Rows};
+use crate::ledger::ruling::Ruling;
+
+impl Consumer {
+    pub fn cursor<State: Rows>(&self, state: &State) -> Result<Option<Cursor>, State::Error> {
+        rows::announcement_cursor(state, self)
+    }
+
+    pub fn baseline<State: Rows>(
+        &self,
+        state: &State,
+        name: &EnvironmentName,
+    ) -> Result<Option<Subject>, State::Error> {
+        Ok(rows::baseline(state, self, name)?.map(|baseline| baseline.subject))
+    }
+}
+
+impl Advance {
+    /// A former leader cannot move a cursor back.
+    pub(in crate::ledger) fn judge<State: Rows>(&self, state: &State) -> Result<Ruling, State::Error> {
+        Ok(match self.cursor.consumer.cursor(state)? {
+            Some(stored) if stored.up_to >= self.cursor.up_to => Ruling::AlreadyDone(rows::stream_head(state)?.last),
+            _ => Ruling::Event(EventBody::Announcements(self.clone())),
+        })
+    }
+
+    pub(in crate::ledger) fn fold(&self) -> Vec<Change> {
+        let baseline = self.baseline.clone().map(|baseline| Row::Baseline(self.cursor.consumer.clone(), baseline));
+        baseline.into_iter().chain([Row::AnnouncementCursor(self.cursor.clone())]).map(Change::Put).collect()
+    }
+}

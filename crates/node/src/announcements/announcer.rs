@@ -1,0 +1,210 @@
+//! Follows the deployments of a tenant for one consumer, while this node leads the ledger.
+
+use std::convert::Infallible;
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
+use plimsoll_domain::ledger::environments::Environment;
+use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Sequence};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::SourceKind;
+use plimsoll_wire::peer::HAS_REPORTS;
+use thiserror::Error;
+use tokio::task::yield_now;
+use tokio::time::sleep;
+
+use super::commenter::{Commenter, Writes};
+use super::rollout::Context;
+use super::webhook_event;
+use crate::app::App;
+use crate::environments::order::short_name;
+use crate::forges::comments::Comments;
+use crate::http::remote_server::Dialer;
+use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
+
+/// How often an announcer looks for new events, and whether its node leads.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The pause after the ledger has failed.
+const RESTART_PAUSE: Duration = Duration::from_secs(2);
+
+/// The events and the bytes that are read before other tasks run.
+const PAGE_MAX: (usize, usize) = (1_000, 1 << 20);
+
+/// A cursor is stored after this many events without a deployment, so that the next leader need not read them again.
+const UNSTORED_EVENTS_MAX: u64 = 100_000;
+
+/// An older deployment is no news: its consumer was turned off meanwhile. An outage over a weekend is shorter.
+const NEWS_AGE_MAX: Duration = Duration::from_secs(3 * 86_400);
+
+pub(crate) struct Announcer {
+    context: Context,
+    audience: Audience,
+    started_at: UnixNanos,
+}
+
+enum Audience {
+    PullRequests(Box<Commenter>),
+    Webhook(Arc<Webhook>),
+}
+
+/// The announcer starts again from its stored cursor.
+#[derive(Debug, Error)]
+enum FollowError {
+    #[error("cannot read the ledger: {0}")]
+    Read(#[from] LedgerError),
+    #[error(transparent)]
+    Submit(#[from] SubmitError),
+}
+
+/// One for each repository with `comment`, and one for each tenant of a webhook that asks for deployments.
+pub(crate) fn announcers(
+    app: &App,
+    ledger: &Consensus,
+    webhooks: &[Arc<Webhook>],
+    dialer: impl Fn() -> Dialer,
+) -> Vec<Announcer> {
+    let new = |tenant: &TenantId, name: String, audience| {
+        let health = app.sources.get(tenant, SourceKind::Announcer, &name);
+        let consumer = Consumer::parse(name).inspect_err(|rule| health.failed(format_args!("its name {rule}"))).ok()?;
+        let context = Context { app: app.clone(), ledger: ledger.clone(), tenant: tenant.clone(), consumer, health };
+        Some(Announcer { context, audience, started_at: ledger.now() })
+    };
+    let mut announcers = Vec::new();
+    for repository in app.repositories.all() {
+        let Some(options) = repository.settings.forge.as_ref().filter(|forge| !forge.comment.is_empty()) else {
+            continue;
+        };
+        let tenant = &repository.settings.tenant;
+        let forge = Comments::new(app, tenant, options.clone(), dialer());
+        let commenter = Commenter { repository: Arc::clone(repository), forge };
+        let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
+        announcers.extend(new(tenant, name, Audience::PullRequests(Box::new(commenter))));
+    }
+    for webhook in webhooks.iter().filter(|webhook| webhook.options.events.contains(&DEPLOYED)) {
+        for tenant in webhook.options.tenant.clone().map_or_else(|| app.access.tenants(), |only| [only].into()) {
+            let name = format!("webhook:{}", webhook.options.name);
+            announcers.extend(new(&tenant, name, Audience::Webhook(Arc::clone(webhook))));
+        }
+    }
+    announcers
+}
+
+impl Announcer {
+    /// Runs for ever.
+    pub(crate) async fn run(mut self) {
+        let ledger = self.context.ledger.clone();
+        loop {
+            // Leadership comes first: a node that does not lead must not begin to announce.
+            let pause = tokio::select! {
+                biased;
+                () = while_leading(&ledger) => LOOK_EVERY,
+                Err(error) = self.follow() => {
+                    self.context.health.failed(error);
+                    RESTART_PAUSE
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    async fn follow(&mut self) -> Result<Infallible, FollowError> {
+        let (ledger, tenant) = (self.context.ledger.clone(), self.context.tenant.clone());
+        if !ledger.members_speak(HAS_REPORTS) {
+            return Err(SubmitError::UpgradeNeeded.into());
+        }
+        ledger.catch_up_with_latest().await?;
+        let mut cursor = self.cursor().await?;
+        let mut read_up_to = cursor.up_to;
+        self.context.succeeded();
+        loop {
+            let page = ledger
+                .ledger()
+                .events(&tenant, read_up_to, PAGE_MAX, |event| event.kind.subject_kind == "environment")?;
+            for event in page.events {
+                if let EventBody::Environments(body) = event.event().map_err(LedgerError::from)?.body
+                    && let Some(environment) = body.deployed()
+                    && let Some(advance) =
+                        self.announce(environment, Cursor { up_to: event.sequence, ..cursor.clone() }).await?
+                {
+                    cursor = self.store(advance).await?;
+                }
+            }
+            if page.up_to.number() >= cursor.up_to.number() + UNSTORED_EVENTS_MAX {
+                cursor = self.store(Advance { cursor: Cursor { up_to: page.up_to, ..cursor }, baseline: None }).await?;
+            }
+            if page.up_to == read_up_to {
+                sleep(LOOK_EVERY).await;
+            }
+            read_up_to = page.up_to;
+            yield_now().await;
+        }
+    }
+
+    /// A new consumer begins at the start of this node, as a deployment can arrive before its cursor is stored.
+    async fn cursor(&mut self) -> Result<Cursor, FollowError> {
+        let Context { ledger, tenant, consumer, .. } = &self.context;
+        if let Some(stored) = consumer.cursor(&ledger.ledger().tenant(tenant))? {
+            return Ok(stored);
+        }
+        let mut up_to = ledger.ledger().stream_head(tenant)?.last;
+        while ledger.ledger().event(tenant, up_to)?.is_some_and(|event| event.origin.created_at >= self.started_at) {
+            up_to = Sequence::new(up_to.number() - 1);
+            yield_now().await;
+        }
+        let cursor = Cursor { consumer: consumer.clone(), since: self.started_at, up_to };
+        Ok(self.store(Advance { cursor, baseline: None }).await?)
+    }
+
+    /// Returns what to store, or `None` if the deployment does not concern this consumer.
+    async fn announce(&mut self, environment: &Environment, cursor: Cursor) -> Result<Option<Advance>, LedgerError> {
+        let (context, deployment) = (&self.context, &environment.current);
+        if context.environments()?.is_hidden(environment)? {
+            return Ok(None);
+        }
+        let is_news =
+            deployment.deployed_at >= cursor.since && context.ledger.now().since(deployment.deployed_at) < NEWS_AGE_MAX;
+        let rollout = match &mut self.audience {
+            Audience::PullRequests(commenter) => {
+                let name = short_name(environment).unwrap_or_else(|| environment.name.clone());
+                let found = context.rollout(slice::from_ref(&commenter.repository), environment, name).await?;
+                let Some(rollout) = found else { return Ok(None) };
+                let writes = if is_news && !rollout.is_first { Writes::All } else { Writes::EditsOnly };
+                commenter.announce(context, &rollout, writes).await?;
+                Some(rollout)
+            }
+            Audience::Webhook(webhook) => {
+                let repositories = context.app.repositories.of(&context.tenant);
+                let rollout = context.rollout(repositories, environment, environment.name.clone()).await?;
+                if is_news {
+                    webhook.deliver(&webhook_event::message(context, environment, rollout.as_ref()).await?).await;
+                    context.succeeded();
+                }
+                rollout
+            }
+        };
+        let baseline =
+            rollout.map(|rollout| Baseline { environment: rollout.environment, subject: deployment.subject.clone() });
+        Ok(Some(Advance { cursor, baseline }))
+    }
+
+    async fn store(&mut self, advance: Advance) -> Result<Cursor, SubmitError> {
+        let Context { ledger, tenant, .. } = &self.context;
+        let actor = Actor::parse("announcer").expect("it has no control characters");
+        let body = CommandBody::Announcements(advance.clone());
+        ledger.submit(Command { tenant: tenant.clone(), actor, id: ledger.draw_command_id(), body }).await?;
+        Ok(advance.cursor)
+    }
+}
+
+async fn while_leading(ledger: &Consensus) {
+    let term = ledger.term();
+    while ledger.leads() && ledger.term() == term {
+        sleep(LOOK_EVERY).await;
+    }
+}

@@ -1,0 +1,164 @@
+//! Brings the comments up to date on the pull requests that a deployment brings or takes away.
+//!
+//! The deployment only selects the pull requests. Each text comes from what runs now, so a repeated or delayed pass writes nothing old.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use plimsoll_domain::history::{Change, Difference, Direction, Number};
+use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_store::ledger::LedgerError;
+use thiserror::Error;
+use tokio::time::sleep;
+
+use super::comment::{self, Listed};
+use super::rollout::{Context, Rollout};
+use crate::forges::client::rate_limit::backoff;
+use crate::forges::client::rate_limited::PollError;
+use crate::forges::comments::{Comments, IfMissing};
+use crate::repositories::followed::Followed;
+use crate::whereabouts::comparison::{CompareError, Comparer};
+use crate::whereabouts::reported_merges::with_changes;
+use crate::whereabouts::sides::Sides;
+
+/// Each new comment notifies people, and GitHub allows 500 an hour. Always the newest pull requests get them, so a repeat adds none.
+const NEW_COMMENTS_MAX: usize = 100;
+
+/// How often a pull request is tried while the forge works otherwise: for about ten minutes. Later deployments wait that long.
+const TRIES_MAX: u32 = 8;
+
+pub(super) struct Commenter {
+    pub(super) repository: Arc<Followed>,
+    pub(super) forge: Comments,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writes {
+    All,
+    EditsOnly,
+}
+
+#[derive(Clone, Copy)]
+struct Pending {
+    change: Change,
+    number: Number,
+    if_missing: IfMissing,
+}
+
+/// Why a pass has left pull requests pending.
+#[derive(Debug, Error)]
+enum PassError {
+    /// It is retried until it works.
+    #[error("cannot write comments: {0}")]
+    Forge(#[from] PollError),
+    /// The last one that has failed. All were tried.
+    #[error("cannot comment on {0}: {1}")]
+    PullRequest(Number, PollError),
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+}
+
+impl Commenter {
+    pub(super) async fn announce(
+        &mut self,
+        context: &Context,
+        rollout: &Rollout,
+        writes: Writes,
+    ) -> Result<(), LedgerError> {
+        let is_listed =
+            self.forge.options.comment.iter().any(|listed| is_same(&self.repository, listed, &rollout.environment));
+        let Some(from) = rollout.from.filter(|_| is_listed) else { return Ok(()) };
+        let mut pending = match rollout.comparer.between(context.ledger.ledger(), from, rollout.to).await {
+            Ok(differences) => select(&differences, writes),
+            Err(CompareError::Ledger(error)) => return Err(error),
+            Err(CompareError::TooFarApart(limit)) => {
+                context
+                    .health
+                    .failed(format_args!("cannot compare two deployments to {}: {limit}", rollout.environment));
+                return Ok(());
+            }
+        };
+        let (mut failures, mut tries) = (0, 0);
+        while !pending.is_empty()
+            && let Err(error) = self.pass(context, &rollout.comparer, &mut pending).await
+        {
+            context.health.failed(&error);
+            failures += 1;
+            match error {
+                PassError::Ledger(error) => return Err(error),
+                PassError::Forge(PollError::Limited(wait)) => sleep(wait).await,
+                PassError::Forge(_) => sleep(backoff(failures)).await,
+                PassError::PullRequest(..) => {
+                    tries += 1;
+                    if tries == TRIES_MAX {
+                        tracing::error!(consumer = %context.consumer, count = pending.len(), %error, "comments are given up");
+                        return Ok(());
+                    }
+                    sleep(backoff(tries)).await;
+                }
+            }
+        }
+        context.succeeded();
+        Ok(())
+    }
+
+    /// Tries each pull request once, and removes those that are done.
+    async fn pass(
+        &mut self,
+        context: &Context,
+        comparer: &Comparer,
+        pending: &mut Vec<Pending>,
+    ) -> Result<(), PassError> {
+        let author = self.forge.sign_in().await?;
+        let environments = listed(context, comparer, &self.forge.options.comment).await?;
+        let Comparer { repository, history } = comparer;
+        let mut outcome = Ok(());
+        for index in (0..pending.len()).rev() {
+            let Pending { change, number, if_missing } = pending[index];
+            let reach = with_changes(context.ledger.ledger(), repository, history, |changes| changes.follow(change))?;
+            match self.forge.put(&author, number, &comment::text(history, &reach, &environments), if_missing).await {
+                Ok(()) => _ = pending.remove(index),
+                Err(error) if error.affects_all_requests() => return Err(error.into()),
+                Err(error) => outcome = Err(PassError::PullRequest(number, error)),
+            }
+        }
+        outcome
+    }
+}
+
+/// The pull requests among the differences, in their order.
+fn select(differences: &[Difference], writes: Writes) -> Vec<Pending> {
+    let pull_requests = || differences.iter().filter_map(|one| Some((one, one.change.number?)));
+    let arriving = pull_requests().take_while(|(one, _)| one.direction == Direction::Arrives).count();
+    let newest = arriving.saturating_sub(NEW_COMMENTS_MAX)..arriving;
+    let pending = pull_requests().enumerate().map(|(index, (one, number))| {
+        let if_missing =
+            if writes == Writes::All && newest.contains(&index) { IfMissing::Create } else { IfMissing::Skip };
+        Pending { change: one.change, number, if_missing }
+    });
+    pending.collect()
+}
+
+/// The named environments as they are now.
+async fn listed(context: &Context, comparer: &Comparer, names: &[EnvironmentName]) -> Result<Vec<Listed>, LedgerError> {
+    let environments = context.environments()?;
+    let all = environments.in_order().await?;
+    let sides = Sides { comparer, repositories: &context.app.repositories, environments: &environments };
+    let mut listed = Vec::new();
+    for name in names {
+        let mut deployments = Vec::new();
+        for environment in all.iter().filter(|one| is_same(&comparer.repository, name, &one.name)) {
+            deployments.extend(sides.deployed_commits(environment).collect::<Result<Vec<_>, _>>()?);
+        }
+        deployments.sort_by_key(|deployment| Reverse(deployment.at));
+        listed.push((name.clone(), deployments));
+    }
+    Ok(listed)
+}
+
+/// A forge's `acme/web/Production` counts as `production`.
+fn is_same(repository: &Followed, one: &EnvironmentName, other: &EnvironmentName) -> bool {
+    let prefix = repository.name.as_ref().map(|name| format!("{name}/")).unwrap_or_default();
+    let [one, other] = [one.as_str(), other.as_str()].map(|name| name.strip_prefix(&prefix).unwrap_or(name));
+    one.eq_ignore_ascii_case(other)
+}

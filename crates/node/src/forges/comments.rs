@@ -1,0 +1,202 @@
+//! Keeps one comment of ours on a pull request.
+//!
+//! No forge has an idempotent way to create a comment, so each write follows a listing. A comment is ours if the token's user has written
+//! it and it begins with the marker: anybody can copy the marker, and that user can quote it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Method;
+use plimsoll_domain::history::{Number, Sign};
+use plimsoll_domain::id::TenantId;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep_until};
+
+use super::client::api::Api;
+use super::client::rate_limited::{Found, PollError, RateLimitedClient};
+use super::forge::Forge;
+use super::listing::{Listing, PageCache};
+use super::options::ForgeOptions;
+use super::secret::Secret;
+use crate::app::App;
+use crate::http::remote_server::Dialer;
+
+/// Comments of earlier versions are found by it, so it never changes.
+const MARKER: &str = "<!-- plimsoll:deployments -->";
+
+/// GitHub asks for this pause between writes, and otherwise answers with a secondary rate limit.
+const GITHUB_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The comments of one repository.
+pub(crate) struct Comments {
+    pub(crate) options: ForgeOptions,
+    client: RateLimitedClient,
+    cache: PageCache,
+    next_write_at: Instant,
+}
+
+/// What happens to a pull request without our comment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    Create,
+    Skip,
+}
+
+/// GitHub has `login`, GitLab has `username`, and Gitea has both.
+#[derive(Clone, Deserialize)]
+pub(crate) struct User {
+    login: Option<String>,
+    username: Option<String>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Comment {
+    id: u64,
+    body: Option<String>,
+    #[serde(alias = "author")]
+    user: Option<User>,
+}
+
+#[derive(Clone, Deserialize)]
+struct PullRequest {
+    state: String,
+    merged: Option<bool>,
+    #[serde(alias = "is_locked", alias = "discussion_locked")]
+    locked: Option<bool>,
+}
+
+impl Comments {
+    pub(crate) fn new(app: &App, tenant: &TenantId, options: ForgeOptions, dialer: Dialer) -> Self {
+        let api = Api::new(options.forge, options.api.clone(), dialer);
+        let client =
+            RateLimitedClient::new(api, tenant.clone(), Arc::clone(&app.wall_clock), Arc::clone(&app.metrics.github));
+        Self { options, client, cache: PageCache::default(), next_write_at: Instant::now() }
+    }
+
+    /// Reads the token, and returns its user. It checks that the token sees pull requests, so that a later 404 is about one number.
+    pub(crate) async fn sign_in(&mut self) -> Result<User, PollError> {
+        if let Some(path) = &self.options.token_file {
+            let token = Secret::read(path)
+                .map_err(|error| PollError::Failed(format!("cannot read the token file: {error}")))?;
+            self.client.set_token(&token.without_user());
+        }
+        let any_page = format!("{}?per_page=1", self.pulls());
+        self.listing().one::<IgnoredAny>(&any_page).await?;
+        let user = match self.client.get(&format!("{}/user", self.options.api.path()), None).await {
+            Err(PollError::Absent) if self.options.forge == Forge::Github => self.app_user().await?,
+            Err(PollError::Absent) => None,
+            found => serde_json::from_value(json_of(found?)).ok(),
+        };
+        let named = user.filter(|user| user.name().is_some());
+        named.ok_or_else(|| PollError::Rejected("the token may not read its own user".to_owned()))
+    }
+
+    /// Makes `text` the only comment of ours. A number that is no merged pull request is skipped, and so is a locked one that refuses.
+    pub(crate) async fn put(
+        &mut self,
+        author: &User,
+        number: Number,
+        text: &str,
+        if_missing: IfMissing,
+    ) -> Result<(), PollError> {
+        let Some(pull_request) = self.merged(number).await? else { return Ok(()) };
+        let (list, items, edit) = match self.options.forge {
+            Forge::Github | Forge::Gitea => {
+                (format!("/issues/{}/comments", number.value), "/issues/comments".to_owned(), Method::PATCH)
+            }
+            Forge::Gitlab => {
+                let notes = format!("/merge_requests/{}/notes", number.value);
+                (notes.clone(), notes, Method::PUT)
+            }
+        };
+        let mut ours = self.listing().all(&format!("{list}?per_page=100"), |page: Vec<Comment>| page).await?;
+        ours.retain(|comment| comment.is_marked_by(author));
+        // Two leaders must keep the same comment. One can be on two pages, if another was added meanwhile.
+        ours.sort_by_key(|comment| comment.id);
+        ours.dedup_by_key(|comment| comment.id);
+
+        let body = format!("{MARKER}\n{text}");
+        let update = match ours.first() {
+            Some(kept) => (kept.body.as_ref() != Some(&body)).then(|| (edit, format!("{items}/{}", kept.id))),
+            None => (if_missing == IfMissing::Create).then_some((Method::POST, list)),
+        };
+        let mut writes = Vec::from_iter(update.map(|(method, path)| (method, path, json!({"body": body}))));
+        writes.extend(
+            ours.iter().skip(1).map(|duplicate| (Method::DELETE, format!("{items}/{}", duplicate.id), json!({}))),
+        );
+        for (method, path, content) in writes {
+            match self.write(method, &path, &content).await {
+                Err(PollError::Absent) if pull_request.locked == Some(true) => {
+                    tracing::info!(repository = %self.options.path, %number, "cannot comment on a locked pull request");
+                }
+                Err(PollError::Absent) => {
+                    return Err(PollError::Rejected("the token may not write comments".to_owned()));
+                }
+                written => written?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The number in a commit's title may be that of an issue. At GitLab, `#7` always is, and has nothing to do with `!7`.
+    async fn merged(&mut self, number: Number) -> Result<Option<PullRequest>, PollError> {
+        if matches!((self.options.forge, number.sign), (Forge::Gitlab, Sign::Hash) | (Forge::Github, Sign::Bang)) {
+            return Ok(None);
+        }
+        let path = format!("{}/{}", self.pulls(), number.value);
+        match self.listing().one::<PullRequest>(&path).await {
+            Ok(found) => Ok(Some(found).filter(|found| found.merged == Some(true) || found.state == "merged")),
+            Err(PollError::Absent) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The token of a GitHub App has no `/user`. Only GraphQL names its bot.
+    async fn app_user(&mut self) -> Result<Option<User>, PollError> {
+        let path = format!("{}/graphql", self.options.api.path().trim_end_matches("/v3"));
+        let answer = json_of(self.client.write(Method::POST, &path, &json!({"query": "{ viewer { login } }"})).await?);
+        let name = answer["data"]["viewer"]["login"].as_str().map(|login| login.trim_end_matches("[bot]"));
+        Ok(name.map(|name| User { login: Some(format!("{name}[bot]")), username: None }))
+    }
+
+    async fn write(&mut self, method: Method, path: &str, content: &Value) -> Result<(), PollError> {
+        if self.options.forge == Forge::Github {
+            sleep_until(self.next_write_at).await;
+            self.next_write_at = Instant::now() + GITHUB_WRITE_INTERVAL;
+        }
+        self.listing().write(method, path, content).await
+    }
+
+    const fn pulls(&self) -> &'static str {
+        match self.options.forge {
+            Forge::Github | Forge::Gitea => "/pulls",
+            Forge::Gitlab => "/merge_requests",
+        }
+    }
+
+    /// The cache starts empty, as it would keep the texts of all comments.
+    fn listing(&mut self) -> Listing<'_> {
+        self.cache = PageCache::default();
+        Listing { options: &self.options, client: &mut self.client, cache: &mut self.cache }
+    }
+}
+
+impl User {
+    fn name(&self) -> Option<&str> {
+        self.login.as_deref().or(self.username.as_deref())
+    }
+}
+
+impl Comment {
+    fn is_marked_by(&self, author: &User) -> bool {
+        self.user.as_ref().and_then(User::name) == author.name()
+            && self.body.as_ref().is_some_and(|body| body.starts_with(MARKER))
+    }
+}
+
+fn json_of(found: Found) -> Value {
+    let Found::Content(answer) = found else { return Value::Null };
+    serde_json::from_slice(&answer.body).unwrap_or_default()
+}

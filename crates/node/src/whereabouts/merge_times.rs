@@ -1,0 +1,71 @@
+//! When the changes between two commits were merged. That is cached, so a scrape compares only what has moved since the last one.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use plimsoll_domain::history::{Direction, Vertex};
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use tokio::time::Instant;
+
+use super::comparison::{CompareError, Comparer};
+
+/// How long an entry stays after its last use. Prometheus scrapes more often.
+const CACHED_FOR: Duration = Duration::from_secs(600);
+
+/// The changes that arrive from one commit to another.
+#[derive(Clone, Copy)]
+pub(super) enum Arrivals {
+    None,
+    Merged { oldest: UnixNanos, median: UnixNanos },
+    TooFarApart,
+}
+
+type Entries = BTreeMap<(TenantId, [CommitId; 2]), (Arrivals, Instant)>;
+
+#[derive(Default)]
+pub(crate) struct MergeTimes(Mutex<Entries>);
+
+impl MergeTimes {
+    pub(super) async fn between(
+        &self,
+        ledger: &Ledger,
+        comparer: &Comparer,
+        from: Vertex,
+        to: Vertex,
+    ) -> Result<Arrivals, LedgerError> {
+        let key = (comparer.repository.settings.tenant.clone(), [from, to].map(|commit| comparer.history.id(commit)));
+        let cached = self.entries().get(&key).copied();
+        let arrivals = match cached {
+            Some((arrivals, _)) => arrivals,
+            None => compare(ledger, comparer, from, to).await?,
+        };
+        self.entries().insert(key, (arrivals, Instant::now()));
+        Ok(arrivals)
+    }
+
+    pub(super) fn evict_unused(&self) {
+        self.entries().retain(|_, (_, used_at)| used_at.elapsed() < CACHED_FOR);
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn compare(ledger: &Ledger, comparer: &Comparer, from: Vertex, to: Vertex) -> Result<Arrivals, LedgerError> {
+    let mut arriving = match comparer.between(ledger, from, to).await {
+        Ok(differences) => differences,
+        Err(CompareError::TooFarApart(_)) => return Ok(Arrivals::TooFarApart),
+        Err(CompareError::Ledger(error)) => return Err(error),
+    };
+    arriving.retain(|one| one.direction == Direction::Arrives);
+    let merged_at = |index: usize| comparer.history.committed_at(arriving[index].change.commit);
+    Ok(match arriving.len() {
+        0 => Arrivals::None,
+        count => Arrivals::Merged { oldest: merged_at(0), median: merged_at(count / 2) },
+    })
+}

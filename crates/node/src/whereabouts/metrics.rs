@@ -1,0 +1,100 @@
+//! How long changes take to reach each environment, and how long they have been waiting.
+//!
+//! Both are gauges that follow from the ledger and the history. So all nodes agree, and a restart loses nothing.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::environments::Environment;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+
+use super::comparison::Comparer;
+use super::merge_times::Arrivals;
+use super::sides::{Side, Sides};
+use crate::app::App;
+use crate::metrics::text_format::{escaped, gauge};
+
+/// The most environments of a tenant that get series. Clients choose the names, and may make one for each pull request.
+const ENVIRONMENTS_MAX: usize = 200;
+
+struct Measured {
+    labels: String,
+    lead_time: Option<Duration>,
+    waiting: Option<Duration>,
+}
+
+pub(crate) async fn render(app: &App, text: &mut String) {
+    let mut all = Vec::new();
+    if let Some(ledger) = &app.ledger {
+        let tenants: BTreeSet<_> = app.repositories.all().map(|repository| &repository.settings.tenant).collect();
+        for tenant in tenants {
+            // A replica that cannot be read has metrics of its own.
+            all.extend(measure(app, ledger, tenant).await.unwrap_or_default());
+        }
+    }
+    app.requests.merge_times.evict_unused();
+    let help = "Median time from merge to running, of the changes that the latest deployment has brought.";
+    let mut family = gauge(text, "plimsoll_environment_lead_time_seconds", help);
+    for (labels, time) in all.iter().filter_map(|one| Some((&one.labels, one.lead_time?))) {
+        family.sample(labels, time.as_secs());
+    }
+    let help = "Time since the merge of the oldest change that waits for an environment; 0 if none waits.";
+    let mut family = gauge(text, "plimsoll_environment_waiting_age_seconds", help);
+    for (labels, age) in all.iter().filter_map(|one| Some((&one.labels, one.waiting?))) {
+        family.sample(labels, age.as_secs());
+    }
+}
+
+async fn measure(app: &App, ledger: &Consensus, tenant: &TenantId) -> Result<Vec<Measured>, LedgerError> {
+    let environments = app.environments(ledger, tenant)?;
+    let mut unmeasured = environments.in_order().await?;
+    unmeasured.truncate(ENVIRONMENTS_MAX);
+    let mut measured = Vec::new();
+    for repository in app.repositories.of(tenant) {
+        let comparer = Comparer { repository: Arc::clone(repository), history: repository.history() };
+        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        // Two repositories can share a commit, and a series must appear once.
+        let own: Vec<Environment> = unmeasured.extract_if(.., |one| sides.of_environment(one).is_some()).collect();
+        let all: Vec<Side> = own.iter().filter_map(|one| sides.of_environment(one)).collect();
+        for (environment, side) in own.iter().zip(&all) {
+            measured.push(Measured {
+                labels: format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name)),
+                lead_time: lead_time(app, ledger.ledger(), &sides, environment).await?,
+                waiting: waiting(app, ledger.ledger(), &sides, side, &all).await?,
+            });
+        }
+    }
+    Ok(measured)
+}
+
+async fn lead_time(
+    app: &App,
+    ledger: &Ledger,
+    sides: &Sides<'_>,
+    environment: &Environment,
+) -> Result<Option<Duration>, LedgerError> {
+    let latest: Vec<_> = sides.deployed_commits(environment).take(2).collect::<Result<_, _>>()?;
+    let [current, previous] = &latest[..] else { return Ok(None) };
+    Ok(match app.requests.merge_times.between(ledger, sides.comparer, previous.commit, current.commit).await? {
+        Arrivals::Merged { median, .. } => Some(current.at.since(median)),
+        Arrivals::None | Arrivals::TooFarApart => None,
+    })
+}
+
+async fn waiting(
+    app: &App,
+    ledger: &Ledger,
+    sides: &Sides<'_>,
+    side: &Side,
+    all: &[Side],
+) -> Result<Option<Duration>, LedgerError> {
+    let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
+    Ok(match app.requests.merge_times.between(ledger, sides.comparer, side.commit, upstream.commit).await? {
+        Arrivals::Merged { oldest, .. } => Some((app.wall_clock)().since(oldest)),
+        Arrivals::None => Some(Duration::ZERO),
+        Arrivals::TooFarApart => None,
+    })
+}
