@@ -5,6 +5,7 @@
 //!   packaged and running. `not_found` says why there is none.
 //! - `comparison` is the same backwards: the changes between two `sides`. `evidence` has the words of both.
 //! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
+//! - `rollout` has overviews of many environments and many changes.
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `crate::projections::artifact_index` and
 //!   `package_index`.
 //!
@@ -24,6 +25,7 @@ mod origin;
 mod package_index;
 mod report;
 pub(crate) mod reported_merges;
+mod rollout;
 pub(crate) mod routes;
 mod search;
 pub(crate) mod sides;

@@ -10,7 +10,7 @@ use utoipa_axum::routes;
 
 use super::lookup::{Lookup, LookupError};
 use super::not_found;
-use super::{answer, comparison_route};
+use super::{answer, comparison_route, rollout};
 use crate::app::App;
 use crate::http::access::Scope;
 use crate::http::documented_problems::OfLedgerRead;
@@ -19,7 +19,11 @@ use crate::http::extract::{Query, any_text, parameters, wants_latest};
 use crate::http::ledger::{Reading, age_of, ledger_of};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(get_where)).routes(routes!(comparison_route::get_comparison))
+    OpenApiRouter::new()
+        .routes(routes!(get_where))
+        .routes(routes!(comparison_route::get_comparison))
+        .routes(routes!(rollout::environments::list_rollout_environments))
+        .routes(routes!(rollout::changes::list_rollout_changes))
 }
 
 parameters! {

@@ -14,6 +14,7 @@ mod packages;
 mod produced_ref;
 mod reports;
 mod repositories;
+mod rollout;
 mod states;
 mod validation;
 mod whereabouts;
@@ -46,6 +47,9 @@ pub use packages::{
 };
 pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
 pub use repositories::{Repository, RepositoryPage};
+pub use rollout::{
+    RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutGap, RolloutPresence,
+};
 use states::typed_fields;
 pub use states::{
     ActivityKind, ActivityState, AttemptOutcome, Colour, CommitState, DeploymentSource, Direction, EvidenceKind,

@@ -1,0 +1,125 @@
+//! `GET /rollout/changes`.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use plimsoll_domain::history::{Change, Presence, Reach, Vertex};
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence};
+use tokio::task::yield_now;
+use tokio::time::Instant;
+
+use super::{Filter, ITEMS_MAX, WAIT_MAX};
+use crate::app::App;
+use crate::http::documented_problems::OfLedgerRead;
+use crate::http::error::ApiError;
+use crate::http::extract::Query;
+use crate::http::ledger::Reading;
+use crate::repositories::followed::{Followed, View};
+use crate::whereabouts::comparison::Comparer;
+use crate::whereabouts::evidence::{doubt, evidence};
+use crate::whereabouts::report::stale;
+use crate::whereabouts::reported_merges::with_changes;
+use crate::whereabouts::sides::{Side, Sides};
+
+/// Titles have no index, so a search reads this many changes of each repository.
+const SEARCHED_MAX: usize = 2_000;
+
+/// List the latest changes with where they run
+///
+/// The changes of each repository's default branch, newest first. A search covers the latest 2,000 of each.
+#[utoipa::path(
+    get,
+    path = "/rollout/changes",
+    tag = "overview",
+    params(Filter, Reading),
+    responses((status = 200, description = "The changes.", body = RolloutChangeList), OfLedgerRead),
+)]
+pub(crate) async fn list_rollout_changes(
+    app: App,
+    reading: Reading,
+    Query(filter): Query<Filter>,
+) -> Result<Response, ApiError> {
+    let repositories = filter.repositories(&app, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let all = environments.in_order().await?;
+    let ledger = reading.ledger.ledger();
+    let matches = filter.matcher();
+    // Reverts and copies are commits too, and have no row of their own.
+    let depth = if filter.search.is_some() { SEARCHED_MAX } else { 2 * filter.limit() };
+    let deadline = Instant::now() + WAIT_MAX;
+    let mut items = Vec::new();
+    for repository in repositories {
+        let view = repository.view(deadline).await?;
+        let Some(trunk) = Trunk::of(repository, &view) else { continue };
+        let history = &view.history;
+        let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
+        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
+        let mut latest = with_changes(ledger, repository, history, |changes| changes.latest(trunk.head, depth))?;
+        latest.retain(|change| matches(history.summary(change.commit)));
+        for change in latest.into_iter().take(filter.limit() - items.len()) {
+            let reach = with_changes(ledger, repository, history, |changes| changes.follow(change))?;
+            items.push(describe(&comparer, &trunk, &linked, change, &reach).await?);
+            yield_now().await;
+        }
+        if items.len() == filter.limit() {
+            break;
+        }
+        yield_now().await;
+    }
+    let stale_history = repositories.iter().find_map(|repository| stale(repository));
+    Ok(reading.answer(&RolloutChangeList { items, stale_history }))
+}
+
+/// The branch whose changes are listed.
+struct Trunk<'a> {
+    name: &'a str,
+    head: Vertex,
+}
+
+impl<'a> Trunk<'a> {
+    /// The default branch, unless the repository is followed only for queues of other branches.
+    fn of(repository: &'a Followed, View { history, heads }: &'a View) -> Option<Self> {
+        let is_followed = |name: &&str| {
+            repository.settings.shows_default_branch
+                || repository.queues.iter().any(|queue| queue.settings.branch == *name)
+        };
+        let default = history.default_branch().filter(is_followed);
+        default.and_then(|name| Some(Self { name, head: *history.branches().get(name)? })).or_else(|| {
+            repository.queues.iter().zip(heads).find_map(|(queue, head)| {
+                Some(Self { name: &queue.settings.branch, head: history.find(head.as_ref()?.as_str())? })
+            })
+        })
+    }
+}
+
+async fn describe(
+    comparer: &Comparer,
+    trunk: &Trunk<'_>,
+    environments: &[Side],
+    change: Change,
+    reach: &Reach,
+) -> Result<RolloutChange, LedgerError> {
+    let history = &comparer.history;
+    let validation = comparer.validation(change.commit).await?;
+    let running = environments.iter().filter_map(|environment| {
+        let finding = reach.at(environment.commit);
+        (finding.presence == Presence::Present).then(|| RolloutPresence {
+            environment: environment.name.clone(),
+            evidence: evidence(history, change.commit, finding),
+            doubt: doubt(history, finding),
+        })
+    });
+    let at_head = reach.at(trunk.head);
+    Ok(RolloutChange {
+        of: comparer.name_of(change),
+        label: change.number.map_or_else(|| history.id(change.commit).short().to_owned(), |number| number.to_string()),
+        title: history.summary(change.commit).to_owned(),
+        branch: trunk.name.to_owned(),
+        at: history.committed_at(change.commit).to_text(),
+        validation: validation.map(|state| state.to_string()),
+        revert: evidence(history, change.commit, at_head).filter(|_| at_head.presence == Presence::Reverted),
+        running: running.collect(),
+    })
+}

@@ -1,0 +1,102 @@
+//! `GET /rollout/environments`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::response::Response;
+use plimsoll_domain::history::Direction;
+use plimsoll_domain::ledger::environments::Environment;
+use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
+use tokio::time::Instant;
+
+use super::{Filter, WAIT_MAX};
+use crate::app::App;
+use crate::http::documented_problems::OfLedgerRead;
+use crate::http::error::ApiError;
+use crate::http::extract::{Query, any_text, parameters};
+use crate::http::ledger::Reading;
+use crate::whereabouts::comparison::{CompareError, Comparer};
+use crate::whereabouts::sides::{Side, Sides};
+
+parameters! {
+    pub(crate) struct Named in Query {
+        /// Only the environment of this very name.
+        name: Option<String> = any_text,
+    }
+}
+
+/// List the environments with what waits for them
+///
+/// What runs in each, and how many changes would arrive and leave if it got what comes before it. `GET /compare` lists those changes.
+#[utoipa::path(
+    get,
+    path = "/rollout/environments",
+    tag = "overview",
+    params(Filter, Named, Reading),
+    responses((status = 200, description = "The environments.", body = RolloutEnvironmentList), OfLedgerRead),
+)]
+pub(crate) async fn list_rollout_environments(
+    app: App,
+    reading: Reading,
+    Query((filter, Named { name })): Query<(Filter, Named)>,
+) -> Result<Response, ApiError> {
+    let chosen = filter.repositories(&app, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let all = environments.in_order().await?;
+    let epochs = reading.epochs()?;
+    let matches = filter.matcher();
+    let mut unlisted: BTreeSet<&str> = all.iter().map(|one| one.name.as_str()).collect();
+    unlisted.retain(|one| matches(one) && name.as_deref().is_none_or(|name| name == *one));
+    let unlinked = |environment: &Environment| RolloutEnvironment {
+        name: environment.name.to_string(),
+        current: environments.deployment_json(&environment.current, &epochs),
+        repository: None,
+        runs: None,
+        gap: None,
+    };
+    let mut list = RolloutEnvironmentList::default();
+    let deadline = Instant::now() + WAIT_MAX;
+    // Forks share commits, so those that were asked for claim their environments first.
+    let is_chosen = |repository| chosen.iter().any(|one| Arc::ptr_eq(one, repository));
+    let others: Vec<_> = app.repositories.of(&reading.tenant).iter().filter(|one| !is_chosen(one)).collect();
+    for repository in chosen.iter().chain(others) {
+        let comparer =
+            Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
+        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        let (own, linked): (Vec<_>, Vec<_>) =
+            all.iter().filter_map(|one| Some((one, sides.of_environment(one)?))).unzip();
+        let repository_name = repository.name.as_ref().map(ToString::to_string);
+        list.repositories.extend(repository_name.clone().filter(|_| !own.is_empty()));
+        for (environment, side) in own.into_iter().zip(&linked) {
+            if !unlisted.remove(environment.name.as_str()) || (repository_name.is_some() && !is_chosen(repository)) {
+                continue;
+            }
+            list.total += 1;
+            if list.items.len() < filter.limit() {
+                list.items.push(RolloutEnvironment {
+                    repository: repository_name.clone(),
+                    runs: Some(side.to_json(&comparer)),
+                    gap: gap(reading.ledger.ledger(), &sides, side, &linked).await?,
+                    ..unlinked(environment)
+                });
+            }
+        }
+    }
+    list.repositories.sort();
+    list.total += unlisted.len() as u64;
+    let room = filter.limit() - list.items.len();
+    list.items.extend(all.iter().filter(|one| unlisted.contains(one.name.as_str())).take(room).map(unlinked));
+    Ok(reading.answer(&list))
+}
+
+async fn gap(ledger: &Ledger, sides: &Sides<'_>, side: &Side, all: &[Side]) -> Result<Option<RolloutGap>, LedgerError> {
+    let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
+    let differences = match sides.comparer.between(ledger, side.commit, upstream.commit).await {
+        Ok(differences) => differences,
+        Err(CompareError::TooFarApart(_)) => return Ok(None),
+        Err(CompareError::Ledger(error)) => return Err(error),
+    };
+    let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count() as u64;
+    Ok(Some(RolloutGap { to: upstream.to_json(sides.comparer), arrives, leaves: differences.len() as u64 - arrives }))
+}
