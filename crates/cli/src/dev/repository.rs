@@ -56,16 +56,38 @@ impl Repository {
 
     /// The number of the next pull request.
     pub(super) async fn next_pull_request(&self) -> anyhow::Result<u64> {
-        Ok(self.git(&["rev-list", "--count", "--all"]).await?.trim().parse::<u64>()? + 1)
+        Ok(self.git(&["rev-list", "--count", "--all"]).await?.parse::<u64>()? + 1)
     }
 
-    /// Commits the setting like the squash merge of the next pull request.
-    pub(super) async fn merge(&self, title: &str, code_digits: u8) -> anyhow::Result<()> {
+    /// Commits the setting like the squash merge of the next pull request, and returns the commit.
+    pub(super) async fn merge(&self, title: &str, code_digits: u8) -> anyhow::Result<String> {
         fs::write(self.folder.join(TEST_FILE), TEST)?;
         fs::write(self.folder.join("login.conf"), format!("code_digits={code_digits}\n"))?;
-        let number = self.next_pull_request().await?;
         self.git(&["add", "--all"]).await?;
-        self.git(&["commit", "--allow-empty", "--message", &format!("{title} (#{number})")]).await.map(drop)
+        self.commit(title, "").await
+    }
+
+    /// Reverts a commit that has changed no file.
+    pub(super) async fn revert(&self, title: &str, commit: &str) -> anyhow::Result<String> {
+        self.commit(&format!("Revert \"{title}\""), &format!("This reverts commit {commit}.")).await
+    }
+
+    /// Copies such a commit to a new release branch that begins at `base`.
+    pub(super) async fn backport(&self, title: &str, commit: &str, base: &str) -> anyhow::Result<String> {
+        // Without a checkout: the nodes take the branch of `HEAD` for the default branch.
+        let message = self.message(title, &format!("(cherry picked from commit {commit})")).await?;
+        let copy = self.git(&["commit-tree", &format!("{base}^{{tree}}"), "-p", base, "-m", &message]).await?;
+        self.git(&["branch", &format!("release-{base:.7}"), &copy]).await?;
+        Ok(copy)
+    }
+
+    async fn commit(&self, title: &str, body: &str) -> anyhow::Result<String> {
+        self.git(&["commit", "--allow-empty", "--message", &self.message(title, body).await?]).await?;
+        self.git(&["rev-parse", "HEAD"]).await
+    }
+
+    async fn message(&self, title: &str, body: &str) -> anyhow::Result<String> {
+        Ok(format!("{title} (#{})\n\n{body}", self.next_pull_request().await?))
     }
 
     /// Runs git without the user's settings, which may sign commits or run hooks.
@@ -75,6 +97,6 @@ impl Repository {
         git.args(["-c", "user.name=plimsoll dev", "-c", "user.email=dev@plimsoll.example"]).args(arguments);
         let output = git.current_dir(&self.folder).output().await.context("cannot run git")?;
         ensure!(output.status.success(), "git has failed: {}", String::from_utf8_lossy(&output.stderr).trim());
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
     }
 }

@@ -1,5 +1,6 @@
 //! The demo: shows requests and responses, with real clients and real nodes.
 
+mod backport;
 mod ledger;
 mod package;
 mod partition;
@@ -77,6 +78,9 @@ impl<'a> Stage<'a> {
                 .map_err(Failure::request("write the sample directives"))?;
             self.show_validation().await?;
             self.show_whereabouts().await?;
+            if let Some(repository) = &self.repository {
+                backport::deploy(self.first(), repository).await.context("cannot deploy a backport")?;
+            }
             self.show_ledger().await?;
             self.show_package().await?;
         }
