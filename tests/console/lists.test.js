@@ -22,10 +22,11 @@ test("a search reads on beyond the 10,000 artifacts of one request", async () =>
   await node.postMany(10_050, (number) => [`spec-${`${number}`.padStart(5, "0")}`, number % 5_020 ? "draft" : "rare"]);
   const tab = await open(browser, node, "/console/artifacts");
   const names = () => tab.locator("main li a").allInnerTexts();
+  await shows(tab, "spec-10049", "#lately");
   await follow(tab, "Next 100");
   assert.deepEqual([(await names()).length, (await names())[0]], [100, "spec-00100"]);
   await tab.goto(`${node.url}/console/artifacts?status=rare`);
-  assert.deepEqual(await names(), ["spec-00000", "spec-05020", "spec-10040"]);
+  assert.deepEqual(await names(), ["spec-10040", "spec-05020", "spec-00000"]);
   await tab.goto(`${node.url}/console/artifacts?search=-10049`);
   assert.deepEqual(await names(), ["spec-10049"]);
   await tab.close();

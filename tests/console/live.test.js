@@ -118,12 +118,15 @@ test("when its node is killed, a page keeps its data, tells their age, and offer
 test("without a quorum, pages show what the node has, and say so", async () => {
   const [home, directive] = [await open(browser, eu), await open(browser, eu, "/console/directive?id=login")];
   await Promise.all([us.kill(), ap.kill()]);
-  await shows(home, ["no quorum of the ledger", "ap is cut off", "us is cut off"], "#attention");
-  await shows(directive, ["no quorum of the ledger", "Log in."]);
+  await shows(home, "This node cannot reach ap and us", "#attention li:only-child");
+  const report = { commit: `acme/web@${cluster.git("rev-parse", "HEAD")}` };
+  await eu.call("PUT", "/environments/eu-production", report, { prefer: "respond-async" });
+  await shows(home, "eu-production pending", ".places");
+  await shows(directive, ["This node cannot reach ap and us", "Log in."]);
   await isSound(home);
   await isSound(directive);
-  await home.getByRole("link", { name: "us is cut off" }).click();
-  await shows(home, ["ap is cut off. us is cut off.", "1 of 3 voters"]);
+  await home.getByRole("link", { name: "This node cannot reach" }).click();
+  await shows(home, ["This node cannot reach ap and us.", "1 of 3 voters"]);
   await isSound(home);
 
   await us.start();

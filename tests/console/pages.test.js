@@ -40,16 +40,16 @@ test("another node shows the same, also without the script", async () => {
 
 test("the line stands at the step that waits, and steps name their regions", async () => {
   for (const [number, stage] of [
-    [21, "Merge"],
-    [5, "Trunk"],
+    [21, "Merged"],
+    [5, "Green"],
     [2, "Running"],
   ]) {
     await tab.goto(`${eu.url}/console/where?q=${pullRequest(number)}`);
-    assert.deepEqual(await tab.locator("[aria-current=step] h2").allInnerTexts(), [stage]);
+    assert.equal(await tab.locator("[aria-current=step]").getAttribute("data-key"), stage);
   }
   await tab.goto(`${eu.url}/console/where?q=${pullRequest(1)}`);
   const regions = (stage) => tab.locator(`[data-key="${stage}"] .where`).allInnerTexts();
-  assert.deepEqual(await Promise.all(["Asked for", "Packages", "Running"].map(regions)), [
+  assert.deepEqual(await Promise.all(["Asked for", "Packaged", "Running"].map(regions)), [
     ["us"],
     ["us"],
     ["eu", "us"],
@@ -83,7 +83,7 @@ test("a folder of revisions is read when it is opened, and is not there while it
   await shows(tab, ["v4.md open", "v3.md merged", "v2.md closed", "v1.md merged"], "nav.tree");
 
   await follow("v2.md");
-  await shows(tab, ["There is no budget.", "Changes since v1"], "article");
+  await shows(tab, ["There is no budget.", "Changes since revision 1"], "article");
   assert.equal(await tab.getByRole("link", { name: "acme/web#20" }).getAttribute("href"), pullRequest(20));
   assert.deepEqual(await tab.locator(".diff ins").allInnerTexts(), ["- There is no budget."]);
   await follow("another directive");
@@ -93,7 +93,7 @@ test("a folder of revisions is read when it is opened, and is not there while it
 test("a search goes to what it finds, and an artifact with several pull requests to its own page", async () => {
   for (const [text, found] of [
     [` ${story.site.manifest_digest} `, "Running in both environments"],
-    ["specs/budget-setting", "waiting for the trunk"],
+    ["specs/budget-setting", "waiting for a green build"],
     ["specs/watch", "History"],
   ]) {
     await tab.goto(`${eu.url}/console`);
@@ -163,6 +163,8 @@ test("another tenant sees none of it, and is told how to begin", async () => {
   const other = await open(browser, eu, "/console", { token: OTHER_TENANT });
   for (const [address, text] of [
     ["", "Nothing here yet"],
+    ["/environments", "There are no environments yet"],
+    ["/environment?name=eu-production", "There is no such environment"],
     ["/artifacts", "There are no artifacts yet"],
     ["/directives", "There are no directives yet"],
     ["/packages", "There are no packages yet"],

@@ -154,6 +154,8 @@ test("plimsoll dev prints an address that needs no sign-in, and tells a story", 
   await isSound(tab);
   await tab.locator("#q-help").getByRole("link").click();
   await shows(tab, "In eu-production, not yet in us-production");
+  await tab.getByRole("link", { name: "Environments" }).click();
+  await shows(tab, ["reverted by #6", "Runs in eu-production #9", "2 changes wait, 1 leaves"]);
   if (process.env.README_SCREENSHOT) {
     await tab.setViewportSize({ width: 1100, height: 600 });
     await tab.screenshot({ path: process.env.README_SCREENSHOT, fullPage: true });
@@ -167,7 +169,10 @@ test("plimsoll dev prints an address that needs no sign-in, and tells a story", 
   assert.doesNotMatch((await tab.locator("main section").allInnerTexts()).join(), /plimsoll-validation/);
   await tab.goto(`${printed.console}/trunk`);
   await tab.getByRole("link", { name: "Log 2" }).click();
-  await shows(tab, "a login code needs 6 digits", "body");
+  await shows(tab, "a login code needs 6 digits", ".log");
+  await isSound(tab);
+  await tab.getByRole("link", { name: "As plain text" }).click();
+  await shows(tab, "a login code needs 6 digits", "body > pre");
   assert.equal((await fetch(`${printed.url}/projections`)).status, 401);
   await tab.close();
 });

@@ -124,14 +124,14 @@ class Node {
 }
 
 export class Cluster {
-  /** A node for each region. With `hasQueue`, the fake runner validates the branch `web/main`. */
-  static async start(regions = ["eu"], { hasQueue = false, hasLedger = true, settings } = {}) {
+  /** A node for each region. With `hasQueue`, `runner` validates the branch `web/main`. Only an external queue polls. */
+  static async start(regions = ["eu"], { hasQueue = false, runner = "fake", hasLedger = true, settings } = {}) {
     const cluster = new Cluster();
     cluster.folder = mkdtempSync(join(tmpdir(), "plimsoll-console-"));
     cluster.nodes = regions.map((region) => new Node(cluster, region));
     cluster.git("init", "--initial-branch", "main");
     const queue = `[[validation.queues]]\nname = "web/main"\ntenant = "acme"\nrepository = "acme/web"
-      git = ${JSON.stringify(cluster.folder)}\nrunner = "fake"\npoll_s = 0\n`;
+      git = ${JSON.stringify(cluster.folder)}\nrunner = "${runner}"\npoll_s = ${runner === "external" ? 1 : 0}\n`;
     writeFileSync(join(cluster.folder, "plimsoll.toml"), hasQueue ? queue : "");
     process.once("exit", () => cluster.end());
     await Promise.all(cluster.nodes.map((node) => node.start({ settings })));

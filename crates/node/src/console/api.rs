@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use http::{HeaderMap, Request};
-use plimsoll_wire::http::v1::DirectiveComparison;
+use plimsoll_wire::http::v1::{
+    DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
+};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde::de::DeserializeOwned;
 use tower::ServiceExt as _;
@@ -39,6 +41,21 @@ impl Api {
     /// What has changed in a text of a directive since the last merged revision before it, if there is one.
     pub(super) async fn changes(&self, directive: &str, text: &str) -> Read<Option<DirectiveComparison>> {
         self.find(Url::new("/directives").name(directive).path(&format!("/compare/previous-merged...{text}"))).await
+    }
+
+    /// Gives an open revision the state that `where` shows: a merge that is on the branch may never have been reported.
+    pub(super) async fn settle(&self, revision: &mut DirectiveRevision) {
+        if revision.pr_state == PullRequestState::Open.name()
+            && let Ok(found) = self.get::<Whereabouts>(Url::new("/where").with("of", &revision.pr_url)).await
+            && found.steps.iter().any(|step| step.kind() == StepKind::Merged && step.state() == StepState::Merged)
+        {
+            revision.pr_state = PullRequestState::Merged.to_string();
+        }
+    }
+
+    pub(super) async fn text(&self, url: Url) -> Read<String> {
+        let body = to_bytes(self.send(url).await?.into_body(), usize::MAX).await.map_err(|error| unreadable(&error))?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
     }
 
     /// The response as it is, unless it is a problem.

@@ -50,7 +50,7 @@ impl Context {
         html! {
             @if let Some(time) = time {
                 span.when { (self.ago(time)) } " "
-                @if let Some(region) = region.filter(|_| !self.nodes.members.is_empty()) { span.where { (region) } " " }
+                @if let Some(region) = region.filter(|_| !self.nodes.members.is_empty()) { span.where title="The region that accepted it" { (region) } " " }
             }
         }
     }

@@ -8,11 +8,12 @@ use super::links::{self, Url};
 use super::view::View;
 use super::{assets, parts, regions};
 
-const SECTIONS: [(&str, View); 5] = [
+const SECTIONS: [(&str, View); 6] = [
+    (links::ENVIRONMENTS, View::Environments),
+    (links::TRUNK, View::Trunk),
     (links::ARTIFACTS, View::Artifacts),
     (links::DIRECTIVES, View::Directives),
     (links::PACKAGES, View::Packages),
-    (links::TRUNK, View::Trunk),
     (links::CLUSTER, View::Cluster),
 ];
 
@@ -141,7 +142,7 @@ impl Frame<'_> {
         html! {
             @if let Some((trouble, consequence)) = regions::node_trouble(&context.nodes) { (notice(trouble, html! { (consequence) })) }
             @if let Some(trouble) = regions::ledger_trouble(&context.nodes).filter(|_| self.view.shows_ledger()) {
-                (notice(trouble, regions::ledger_consequence(context)))
+                (notice(regions::isolation(&context.nodes).as_deref().unwrap_or(trouble), regions::ledger_consequence(context)))
             }
         }
     }

@@ -7,6 +7,9 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode_byte, utf8_per
 
 pub(super) const HOME: &str = "/console";
 pub(super) const WHERE: &str = "/console/where";
+pub(super) const ENVIRONMENTS: &str = "/console/environments";
+pub(super) const ENVIRONMENT: &str = "/console/environment";
+pub(super) const COMPARE: &str = "/console/compare";
 pub(super) const ARTIFACTS: &str = "/console/artifacts";
 pub(super) const ARTIFACT: &str = "/console/artifact";
 pub(super) const REPLICAS: &str = "/console/replicas";
@@ -19,6 +22,7 @@ pub(super) const PACKAGES: &str = "/console/packages";
 pub(super) const PACKAGE: &str = "/console/package";
 pub(super) const DOWNLOAD: &str = "/console/download";
 pub(super) const TRUNK: &str = "/console/trunk";
+pub(super) const BUILD: &str = "/console/build";
 pub(super) const LOG: &str = "/console/log";
 pub(super) const CLUSTER: &str = "/console/cluster";
 pub(super) const SIGN_IN: &str = "/console/sign-in";
@@ -85,6 +89,14 @@ impl Render for Url {
 
 pub(super) fn whereabouts(of: &str) -> Url {
     Url::new(WHERE).with("q", of)
+}
+
+pub(super) fn environments(repository: Option<&str>) -> Url {
+    Url::new(ENVIRONMENTS).with_some("repository", repository)
+}
+
+pub(super) fn environment(name: &str) -> Url {
+    Url::new(ENVIRONMENT).with("name", name)
 }
 
 pub(super) fn artifact(id: &str) -> Url {

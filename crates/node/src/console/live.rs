@@ -1,7 +1,7 @@
 //! Keeps an open page current: its own address is a stream of server-sent events, each with the whole page.
 //!
-//! The stream waits for the same signals as the feeds `/projections/changes` and `/events`, renders the page again, and sends it if it
-//! differs. So a browser gets one event for a thousand posts, and the node decides how much time open pages take.
+//! The stream waits for the same signals as the feeds `/projections/changes` and `/events`, and for fetches. Then it renders the page
+//! again, and sends it if it differs. So a browser gets one event for a thousand posts, and the node decides how much time open pages take.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -12,8 +12,10 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::Response;
 use futures_util::future::OptionFuture;
+use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_cluster::consensus::{Consensus, Progress as LedgerProgress};
+use plimsoll_domain::id::TenantId;
 use plimsoll_store::Progress;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -24,6 +26,7 @@ use crate::app::stopped;
 use crate::http::concurrency_limits::Permit;
 use crate::http::response::event_stream;
 use crate::metrics::Open;
+use crate::repositories::followed;
 
 /// The script takes a node for gone if it misses two heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(3);
@@ -48,16 +51,17 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The stream of a page. A visitor who has to sign in gets the form, and the end.
 pub(super) async fn follow(visit: Visit) -> Response {
     let app = visit.api.console.app.clone();
-    let permit = match visit.admit().and_then(|caller| app.requests.limits.event_streams.acquire_as(&caller)) {
-        Ok(permit) => permit,
+    let admitted =
+        visit.admit().and_then(|caller| Ok((app.requests.limits.event_streams.acquire_as(&caller)?, caller)));
+    let follower = match admitted {
+        Ok((permit, caller)) => Follower::new(visit, &caller.tenant, permit),
         // A script cannot see the status of a stream that fails.
         Err(error) if matches!(error.problem.status, 429 | 503) => {
             return event_stream("event: busy\ndata:\n\n".into());
         }
         Err(_) => return event_stream(format!("{}event: end\ndata:\n\n", page_event(&visit.render().await)).into()),
     };
-    let pages =
-        stream::unfold(Follower::new(visit, permit), async |mut follower| Some((follower.next_page().await, follower)));
+    let pages = stream::unfold(follower, async |mut follower| Some((follower.next_page().await, follower)));
     let heartbeats = stream::repeat(()).then(async |()| {
         sleep(HEARTBEAT).await;
         "event: heartbeat\ndata:\n\n".to_owned()
@@ -76,6 +80,7 @@ struct Follower {
     visit: Visit,
     artifacts: watch::Receiver<Progress>,
     ledger: Option<watch::Receiver<LedgerProgress>>,
+    histories: Vec<watch::Receiver<followed::View>>,
     last: Option<Rendering>,
     _permit: Permit,
     _counted: Open,
@@ -101,12 +106,13 @@ impl Rendering {
 }
 
 impl Follower {
-    fn new(visit: Visit, permit: Permit) -> Self {
+    fn new(visit: Visit, tenant: &TenantId, permit: Permit) -> Self {
         let app = &visit.api.console.app;
         visit.api.console.live_pages.fetch_add(1, Ordering::Relaxed);
         let (artifacts, ledger) =
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
-        Self { artifacts, ledger, last: None, _permit: permit, _counted: app.metrics.stream(), visit }
+        let histories = app.repositories.of(tenant).iter().map(|repository| repository.watch_history()).collect();
+        Self { artifacts, ledger, histories, last: None, _permit: permit, _counted: app.metrics.stream(), visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it.
@@ -118,8 +124,13 @@ impl Follower {
             }
             self.artifacts.mark_unchanged();
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            self.histories.iter_mut().for_each(watch::Receiver::mark_unchanged);
             let (begun, writes) = (Instant::now(), self.writes());
-            let (page, took) = with_busy_time(self.visit.render()).await;
+            let (page, mut took) = with_busy_time(self.visit.render()).await;
+            if self.visit.view.compares() {
+                // The work of other threads shows only in the wall time, which the open pages share.
+                took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));
+            }
             let rendering = Rendering::after(self.last, begun, took, writes, &page);
             if self.last.replace(rendering).is_none_or(|last| last.digest != rendering.digest) {
                 return page_event(&page);
@@ -131,11 +142,13 @@ impl Follower {
     async fn changed(&mut self) {
         let view = self.visit.view;
         let ledger = OptionFuture::from(self.ledger.as_mut().map(watch::Receiver::changed));
+        let mut histories: FuturesUnordered<_> = self.histories.iter_mut().map(watch::Receiver::changed).collect();
         // The order does not matter: each branch has the same effect.
         tokio::select! {
             biased;
             Ok(()) = self.artifacts.changed(), if view.shows_artifacts() => {}
             Some(Ok(())) = ledger, if view.shows_ledger() => {}
+            Some(Ok(())) = histories.next(), if view.shows_history() => {}
             () = sleep(if view == View::Cluster { CLUSTER_REFRESH } else { REFRESH }) => {}
         }
     }

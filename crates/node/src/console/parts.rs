@@ -29,6 +29,8 @@ pub(super) enum Badge {
     GivenUp,
     Cancelled,
     NeverChecked,
+    /// The CI system of an external queue has sent no verdict.
+    NotReported,
 }
 
 /// The icon and the word for the state of a commit.
@@ -42,6 +44,7 @@ pub(super) fn verdict(state: Badge) -> Markup {
         Badge::GivenUp => ("odd", "odd", "Given up"),
         Badge::Cancelled => ("soft", "none", "Cancelled"),
         Badge::NeverChecked => ("soft", "none", "Never checked"),
+        Badge::NotReported => ("soft", "waiting", "Not reported"),
     };
     html! { span.verdict.(class) { (icon(symbol)) " " (word) } }
 }

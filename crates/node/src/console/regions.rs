@@ -12,6 +12,9 @@ use super::{links, parts, words};
 /// A region needs attention beyond this lag, like the alert `PlimsollMemberLag`.
 const LAG_MS_MAX: u64 = 30_000;
 
+/// Once contact is lost, a region with more lag than this counts as unreachable.
+const SILENCE_MS_MAX: u64 = 5_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Health {
     Current,
@@ -92,6 +95,19 @@ impl Region<'_> {
     }
 }
 
+/// `This node cannot reach eu and us`, if it is more likely to be cut off itself than all other regions are.
+pub(super) fn isolation(nodes: &NodeList) -> Option<String> {
+    let others: Vec<_> = of(nodes).into_iter().filter(|region| region.name != nodes.region).collect();
+    // A node that hears from no other is slow to declare the last one down, so silence counts too.
+    let is_silent =
+        |region: &Region<'_>| region.health == Health::CutOff || region.lag_ms.is_none_or(|lag| lag > SILENCE_MS_MAX);
+    let has_lost_contact = nodes.ledger_state() == Some(LedgerState::NoMajority)
+        || (others.len() > 1 && others.iter().any(|region| region.health == Health::CutOff));
+    let names: Vec<_> = others.iter().map(|region| region.name).collect();
+    (has_lost_contact && !others.is_empty() && others.iter().all(is_silent))
+        .then(|| format!("This node cannot reach {}", words::list(&names)))
+}
+
 /// The sentence of the footer about the data of the other regions.
 pub(super) fn freshness(nodes: &NodeList) -> String {
     let regions = of(nodes);
@@ -137,10 +153,10 @@ pub(super) fn ledger_trouble(nodes: &NodeList) -> Option<&'static str> {
 /// What that trouble means for the reader.
 pub(super) fn ledger_consequence(context: &Context) -> Markup {
     html! {
-        "Directives, packages, the trunk and environments cannot be changed through it, and "
+        "Directives, packages and the trunk cannot be changed through it, deployments are refused or stay pending, and "
         @match context.nodes.ledger_staleness_ms {
-            Some(staleness) => { "their changes of the last " (context.lasting(&context.before(staleness))) " may be missing here." },
-            None => "their latest changes may be missing here.",
+            Some(staleness) => { "changes of the last " (context.lasting(&context.before(staleness))) " may be missing here." },
+            None => "the latest changes may be missing here.",
         }
     }
 }

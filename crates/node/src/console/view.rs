@@ -8,13 +8,17 @@ use super::context::Context;
 use super::links;
 use super::page::Page;
 use super::pages::{
-    artifact, artifacts, cluster, directive, home, package, packages, replicas, tree, trunk, whereabouts,
+    artifact, artifacts, build, cluster, comparison, directive, environment, environments, home, package, packages,
+    replicas, tree, trunk, whereabouts,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum View {
     Home,
     Where,
+    Environments,
+    Environment,
+    Compare,
     Artifacts,
     Artifact,
     Replicas,
@@ -26,15 +30,19 @@ pub(super) enum View {
     Packages,
     Package,
     Trunk,
+    Build,
     Cluster,
     SignIn,
     Unknown,
 }
 
 impl View {
-    pub(super) const ALL: [(&str, Self); 16] = [
+    pub(super) const ALL: [(&str, Self); 20] = [
         (links::HOME, Self::Home),
         (links::WHERE, Self::Where),
+        (links::ENVIRONMENTS, Self::Environments),
+        (links::ENVIRONMENT, Self::Environment),
+        (links::COMPARE, Self::Compare),
         (links::ARTIFACTS, Self::Artifacts),
         (links::ARTIFACT, Self::Artifact),
         (links::REPLICAS, Self::Replicas),
@@ -46,6 +54,7 @@ impl View {
         (links::PACKAGES, Self::Packages),
         (links::PACKAGE, Self::Package),
         (links::TRUNK, Self::Trunk),
+        (links::BUILD, Self::Build),
         (links::CLUSTER, Self::Cluster),
         (links::SIGN_IN, Self::SignIn),
         ("/console/{*unknown}", Self::Unknown),
@@ -58,7 +67,8 @@ impl View {
             Self::Artifacts | Self::Artifact | Self::Replicas => "Artifacts",
             Self::Directives | Self::Directive | Self::Folder | Self::Revisions | Self::Revision => "Directives",
             Self::Packages | Self::Package => "Packages",
-            Self::Trunk => "Trunk",
+            Self::Environments | Self::Environment | Self::Compare => "Environments",
+            Self::Trunk | Self::Build => "Trunk",
             Self::Cluster => "Cluster",
             Self::SignIn => "Sign in",
             Self::Unknown => "Nothing found",
@@ -76,11 +86,23 @@ impl View {
         )
     }
 
+    /// Whether it compares commits, which other threads do in a large history.
+    pub(super) const fn compares(self) -> bool {
+        matches!(self, Self::Home | Self::Environments | Self::Environment | Self::Compare | Self::Trunk)
+    }
+
+    pub(super) const fn shows_history(self) -> bool {
+        self.compares() || matches!(self, Self::Where)
+    }
+
     pub(super) async fn page(self, context: &Context) -> Read<Page> {
         match self {
             Self::Home => home::page(context).await,
             Self::Where if context.query.trimmed("q").is_none() => home::page(context).await,
             Self::Where => whereabouts::page(context).await,
+            Self::Environments => environments::page(context).await,
+            Self::Environment => environment::page(context).await,
+            Self::Compare => comparison::page(context).await,
             Self::Artifacts => artifacts::page(context).await,
             Self::Artifact => artifact::page(context, context.query.get("id").unwrap_or_default()).await,
             Self::Replicas => replicas::page(context).await,
@@ -92,6 +114,7 @@ impl View {
             Self::Packages => packages::page(context).await,
             Self::Package => package::page(context).await,
             Self::Trunk => trunk::page(context).await,
+            Self::Build => build::page(context).await,
             Self::Cluster => cluster::page(context).await,
             Self::SignIn => Ok(Page::sign_in(StatusCode::OK, context.query.get("next").unwrap_or(links::HOME), None)),
             Self::Unknown => {

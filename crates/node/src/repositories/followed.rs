@@ -78,6 +78,11 @@ impl Followed {
         self.graph.history()
     }
 
+    /// Signals that the history may have changed.
+    pub(crate) fn watch_history(&self) -> watch::Receiver<View> {
+        self.graph.watch()
+    }
+
     /// Asks for a fetch, as a request has named something that may be new. Such fetches are rate-limited.
     pub(crate) fn fetch_soon(&self) {
         self.plan(|schedule| schedule.demand(Instant::now()));

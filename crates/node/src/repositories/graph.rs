@@ -71,6 +71,10 @@ impl Graph {
         self.snapshot.borrow().clone()
     }
 
+    pub(super) fn watch(&self) -> watch::Receiver<View> {
+        self.snapshot.subscribe()
+    }
+
     pub(super) fn history(&self) -> Arc<History> {
         Arc::clone(&self.snapshot.borrow().history)
     }

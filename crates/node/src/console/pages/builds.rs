@@ -1,9 +1,11 @@
 //! Sentences about queues and their builds, which several pages have.
 
+use std::time::Duration;
+
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{
-    AttemptOutcome, Colour, RequestState, ValidationQueue, ValidationRequest, ValidationRequestPage,
+    AttemptOutcome, Colour, RequestState, ValidationAttempt, ValidationQueue, ValidationRequest, ValidationRequestPage,
 };
 
 use crate::console::api::Read;
@@ -57,7 +59,7 @@ pub(super) fn logs(queue: &str, request: &ValidationRequest) -> Markup {
         let text = format!("Log {}", attempt.number);
         let is_here = attempt.log_package_id.is_some() || (attempt.started_at.is_some() && attempt.ended_at.is_none());
         let here =
-            Url::new(links::LOG).with("queue", queue).with("request", request.number).with("attempt", attempt.number);
+            Url::new(links::BUILD).with("queue", queue).with("request", request.number).with("attempt", attempt.number);
         attempt
             .url
             .as_deref()
@@ -66,6 +68,13 @@ pub(super) fn logs(queue: &str, request: &ValidationRequest) -> Markup {
     });
     let logs: Vec<Markup> = logs.collect();
     html! { @for (place, log) in (1..).zip(&logs) { (log) @if place < logs.len() { ", " } } }
+}
+
+/// How long a build took. A reported verdict begins and ends at once, and so has no duration.
+pub(super) fn duration(build: &ValidationAttempt) -> Option<String> {
+    let start = UnixNanos::from_rfc3339(build.started_at.as_ref().unwrap_or(&build.taken_at))?;
+    let end = UnixNanos::from_rfc3339(build.ended_at.as_ref()?)?;
+    (end > start).then(|| words::age(end.since(start).max(Duration::from_secs(1))))
 }
 
 /// `Last green: f1ff437, 7 commits ago.`

@@ -8,7 +8,7 @@ use crate::console::words;
 /// The lines of a difference that are shown. A browser is slow with many more.
 const LINES_MAX: usize = 2_000;
 
-/// `15 lines added and 1 removed since v1`.
+/// `15 lines added and 1 removed since revision 1`.
 pub(super) fn summary(comparison: &DirectiveComparison) -> String {
     // The first two lines name the texts.
     let lines = |sign| comparison.unified.split('\n').skip(2).filter(|line| line.starts_with(sign)).count();
@@ -20,14 +20,14 @@ pub(super) fn summary(comparison: &DirectiveComparison) -> String {
             format!("{} added and {} removed", words::count(added, "line"), words::number(removed as u64))
         }
     };
-    format!("{changes} since v{}", comparison.from)
+    format!("{changes} since revision {}", comparison.from)
 }
 
 pub(super) fn section(comparison: &DirectiveComparison) -> Markup {
     let lines = comparison.hunks.iter().flat_map(|hunk| hunk.lines.iter().enumerate());
     html! {
         section #changes {
-            h2 { "Changes since v" (comparison.from) ", the last one that was merged" }
+            h2 { "Changes since revision " (comparison.from) ", the last one that was merged" }
             div.diff {
                 @for (count, (place, one)) in lines.clone().take(LINES_MAX).enumerate() {
                     @if place == 0 && count > 0 { hr; }

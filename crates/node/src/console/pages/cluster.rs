@@ -27,6 +27,8 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
             p.lead {
                 @if regions.is_empty() {
                     "This node is alone. It is a complete store; to add regions, start more nodes with " code { "--seed" } "."
+                } @else if let Some(isolation) = regions::isolation(&context.nodes) {
+                    (isolation) "."
                 } @else if troubles.is_empty() {
                     "All regions are up to date."
                 } @else {
@@ -63,13 +65,15 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
 }
 
 fn region_row(context: &Context, region: &Region<'_>) -> Markup {
-    let is_current = region.health == Health::Current;
+    let is_unreachable = region.name != context.nodes.region && regions::isolation(&context.nodes).is_some();
+    let is_current = region.health == Health::Current && !is_unreachable;
+    let headline = if is_unreachable { "Not reachable from here".to_owned() } else { region.headline() };
     html! {
         li data-key=(region.name) {
             h2.what.odd[!is_current] { @if !is_current { (parts::icon("odd")) " " } (region.name) } " "
             @if let Some(lag) = region.lag_ms { span.when { @if is_current { "within " (duration(lag)) } @else { (duration(lag)) " behind" } } }
             div.fact {
-                @if is_current { p { "Up to date." } } @else { p { b { (region.headline()) } } p { (region.consequence(context)) } }
+                @if is_current { p { "Up to date." } } @else { p { b { (headline) } } p { (region.consequence(context)) } }
             }
         }
     }
@@ -77,10 +81,13 @@ fn region_row(context: &Context, region: &Region<'_>) -> Markup {
 
 fn ledger_row(context: &Context, status: Option<&ClusterStatus>) -> Markup {
     let trouble = regions::ledger_trouble(&context.nodes);
+    let is_isolated = regions::isolation(&context.nodes).is_some();
+    let is_lost =
+        |member: &ClusterMember| !is_reached(member) || (is_isolated && member.region != context.nodes.region);
     let votes = status.and_then(|status| {
         let voters = &status.ledger.as_ref()?.voters;
         let is_down =
-            |voter: &&String| status.members.iter().any(|member| member.node_id == **voter && !is_reached(member));
+            |voter: &&String| status.members.iter().any(|member| member.node_id == **voter && is_lost(member));
         Some((voters.len() - voters.iter().filter(is_down).count(), voters.len()))
     });
     html! {
@@ -111,7 +118,7 @@ fn table(status: &ClusterStatus) -> Markup {
     let leads = |id: &String| if leader == Some(id) { ", leads" } else { "" };
     html! {
         div.wide tabindex="0" role="region" aria-label="Nodes" {
-            table {
+            table.stacks {
                 thead {
                     tr {
                         @for name in ["Node", "Region", "State"] { th scope="col" { (name) } }
@@ -123,17 +130,17 @@ fn table(status: &ClusterStatus) -> Markup {
                     tr {
                         (node(&status.node_id, &status.region))
                         td.odd[status.state() != NodeState::Ready] { (status.state.replace('_', " ")) (leads(&status.node_id)) }
-                        td {} td {} td.number { (words::number(status.facts)) }
-                        td.soft { "this node" } td { (status.version) }
+                        td {} td {} td.number data-label="Changes" { (words::number(status.facts)) }
+                        td.soft data-label="Address" { "this node" } td data-label="Version" { (status.version) }
                     }
                     @for member in &status.members {
                         tr data-key=(member.node_id) {
                             (node(&member.node_id, &member.region))
                             td.odd[matches!(member.state(), MemberState::Suspect | MemberState::Down)] title=[&member.trouble] { (member.state) (leads(&member.node_id)) }
-                            td.number { (member.lag_ms.map_or_else(|| "unknown".to_owned(), duration)) }
-                            td.number { @if let Some(offset) = member.clock_offset_ms { (offset) " ms" } }
-                            td.number { (member.facts.filter(|_| is_reached(member)).map_or_else(|| "unknown".to_owned(), words::number)) }
-                            td { (member.http) } td { (member.version) }
+                            td.number data-label="Lag at most" { (member.lag_ms.map_or_else(|| "unknown".to_owned(), duration)) }
+                            td.number data-label="Clock" { @if let Some(offset) = member.clock_offset_ms { (offset) " ms" } }
+                            td.number data-label="Changes" { (member.facts.filter(|_| is_reached(member)).map_or_else(|| "unknown".to_owned(), words::number)) }
+                            td data-label="Address" { (member.http) } td data-label="Version" { (member.version) }
                         }
                     }
                 }

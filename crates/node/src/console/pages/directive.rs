@@ -48,11 +48,12 @@ pub(crate) async fn current(context: &Context) -> Read<Page> {
 
 pub(crate) async fn revision(context: &Context) -> Read<Page> {
     let [id, version] = ["id", "version"].map(|name| context.query.get(name).unwrap_or_default());
-    let Some(revision) = context.api.find::<DirectiveRevision>(api_url(id).path("/revisions").id(version)).await?
+    let Some(mut revision) = context.api.find::<DirectiveRevision>(api_url(id).path("/revisions").id(version)).await?
     else {
         return missing(context, id, "There is no such revision.").await;
     };
-    let (name, url) = (format!("{id} v{}", revision.version), &revision.pr_url);
+    context.api.settle(&mut revision).await;
+    let (name, url) = (format!("{id}, revision {}", revision.version), &revision.pr_url);
     let facts = html! {
         p { b { bdi { (name) } } " " (parts::pill(&revision.pr_state)) }
         p.soft {
@@ -70,7 +71,7 @@ async fn missing(context: &Context, id: &str, lead: &str) -> Read<Page> {
     let newest: Option<DirectiveRevision> = context.api.find(api_url(id).path("/revisions/latest")).await?;
     let help = html! {
         @match newest {
-            Some(newest) => { "The newest revision is " a href=(links::revision(id, newest.version)) { "v" (newest.version) } "." },
+            Some(newest) => { "The newest is " a href=(links::revision(id, newest.version)) { "revision " (newest.version) } "." },
             None => a href=(links::DIRECTIVES) { "Look through the directives" },
         }
     };
@@ -79,18 +80,21 @@ async fn missing(context: &Context, id: &str, lead: &str) -> Read<Page> {
 
 async fn current_article(context: &Context, Directive { summary, goal }: &Directive) -> Read<Markup> {
     let id = &summary.id;
-    let open: Option<DirectiveRevision> = match summary.open_revision {
+    let mut open: Option<DirectiveRevision> = match summary.open_revision {
         Some(version) => context.api.find(api_url(id).path(&format!("/revisions/{version}"))).await?,
         None => None,
     };
+    if let Some(open) = &mut open {
+        context.api.settle(open).await;
+    }
     let facts = html! {
         p { b { bdi { (id) } } }
         p.soft {
             "Changed " (context.ago(&summary.updated_at))
             @if let Some(region) = context.region_at(id, Some(&summary.updated_at)).await { " in " (region) } "."
             @if let Some(open) = open {
-                " Pull request " (parts::at_forge(&open.pr_url)) " is open, with "
-                a href=(links::revision(id, open.version)) { "v" (open.version) } "."
+                " Pull request " (parts::at_forge(&open.pr_url)) " is " (open.pr_state) ", with "
+                a href=(links::revision(id, open.version)) { "revision " (open.version) } "."
             }
         }
     };

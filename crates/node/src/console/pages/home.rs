@@ -1,13 +1,13 @@
-//! The first page: the search field, what needs attention, and what has happened lately.
+//! The first page: the search field, the environments, what needs attention, and what has happened lately.
 
 use futures_util::join;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
     ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, Repository, RepositoryPage, RepositoryState,
-    ValidationQueue, ValidationQueuePage,
+    RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
 };
 
-use super::{artifact, builds, lately};
+use super::{artifact, builds, cards, lately};
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
@@ -17,6 +17,7 @@ use crate::console::regions::{self, Health};
 
 const TITLE: &str = "Where is my change?";
 
+const CARDS_MAX: usize = 8;
 const LATELY_MAX: usize = 12;
 const RED_QUEUES_MAX: usize = 10;
 const FAILING_REPOSITORIES_MAX: usize = 10;
@@ -31,7 +32,7 @@ const FIRST_COMMANDS: [(&str, &str); 3] =
 /// A part that cannot be read says so, and leaves the others in place.
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let activity = context.api.get::<ActivityList>(Url::new("/activity").with("limit", LATELY_MAX));
-    let (activity, attention) = join!(activity, attention(context));
+    let (activity, environments, attention) = join!(activity, environments(context), attention(context));
     let activity = match activity {
         Err(problem) if problem.status == 401 => return Err(problem),
         activity => activity,
@@ -40,7 +41,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         form.find role="search" action=(links::WHERE) {
             h1 { label for="q" { (TITLE) } }
             p #q-help .soft {
-                "Paste a pull request, commit, spec, package or digest"
+                "Enter a title, environment, commit, spec, package or pull request"
                 @if let Some(url) = activity.as_ref().ok().and_then(example) { ", such as " (parts::pull_request(url)) }
             }
             div {
@@ -49,6 +50,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
                 button.button { "Find" }
             }
         }
+        (environments)
         section #attention { h2 { "Needs attention" } (attention) }
         section #lately {
             @match &activity {
@@ -59,6 +61,20 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         }
     };
     Ok(Page::new(TITLE, main))
+}
+
+/// Empty if they cannot be read: the section below says what is wrong with the ledger.
+async fn environments(context: &Context) -> Markup {
+    let list: RolloutEnvironmentList =
+        context.api.get(cards::api_url().with("limit", CARDS_MAX)).await.unwrap_or_default();
+    html! {
+        @if !list.items.is_empty() {
+            section #environments {
+                (cards::list(context, &list.items))
+                @if list.total > CARDS_MAX as u64 { p.after { a href=(links::ENVIRONMENTS) { "All " (list.total) " environments" } } }
+            }
+        }
+    }
 }
 
 /// The pull request that was merged last.
@@ -93,25 +109,7 @@ async fn attention(context: &Context) -> Markup {
         Ok(failing) => rows.extend(failing),
         Err(problem) => unknown.push(("Repositories", problem)),
     }
-    rows.extend(regions::node_trouble(&context.nodes).map(|(trouble, consequence)| {
-        html! {
-            li data-key="node" {
-                span.what.odd { (parts::icon("odd")) " Node" }
-                div.fact { p { a href=(links::CLUSTER) { (trouble) } } p { (consequence) } }
-            }
-        }
-    }));
-    rows.extend(regions::ledger_trouble(&context.nodes).map(|trouble| {
-        html! {
-            li data-key="ledger" {
-                span.what.odd { (parts::icon("odd")) " Ledger" }
-                div.fact { p { a href=(links::CLUSTER) { (trouble) } } p { (regions::ledger_consequence(context)) } }
-            }
-        }
-    }));
-    rows.extend(
-        regions.iter().filter(|region| region.health != Health::Current).map(|region| region.attention(context)),
-    );
+    rows.extend(cluster_troubles(context));
     let recent =
         Url::new("/conflicts").with("since", context.before(CONFLICT_AGE_MS_MAX)).with("limit", CONFLICTS_MAX + 1);
     match context.api.get(recent).await {
@@ -130,6 +128,35 @@ async fn attention(context: &Context) -> Markup {
         }
         @for (what, problem) in unknown { p.nothing.soft { (what) " cannot be shown. " (parts::detail(&problem.detail)) } }
     }
+}
+
+/// A node that is cut off says so in one row, in place of one for each region and one for the ledger.
+fn cluster_troubles(context: &Context) -> Vec<Markup> {
+    let nodes = &context.nodes;
+    let row = |what: &str, trouble: &str, consequence: Markup| {
+        html! {
+            li data-key=(what) {
+                span.what.odd { (parts::icon("odd")) " " (what) }
+                div.fact { p { a href=(links::CLUSTER) { (trouble) } } p { (consequence) } }
+            }
+        }
+    };
+    let mut rows = Vec::from_iter(
+        regions::node_trouble(nodes).map(|(trouble, consequence)| row("Node", trouble, html! { (consequence) })),
+    );
+    let ledger = regions::ledger_trouble(nodes);
+    if let Some(isolation) = regions::isolation(nodes) {
+        let consequence = html! {
+            "It answers from its own data. "
+            @if ledger.is_some() { (regions::ledger_consequence(context)) } @else { "Their latest changes may be missing here." }
+        };
+        rows.push(row("Cut off", &isolation, consequence));
+    } else {
+        rows.extend(ledger.map(|trouble| row("Ledger", trouble, regions::ledger_consequence(context))));
+        let troubled = regions::of(nodes).into_iter().filter(|region| region.health != Health::Current);
+        rows.extend(troubled.map(|region| region.attention(context)));
+    }
+    rows
 }
 
 /// Adds their rows, and returns the number of all queues.

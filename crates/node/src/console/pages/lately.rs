@@ -22,7 +22,7 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
             html! {
                 (parts::link(&links::directive(name), name))
                 @match item.revision {
-                    Some(version) => { " frozen as " a href=(links::revision(name, version)) { "v" (version) } },
+                    Some(version) => { " frozen as " a href=(links::revision(name, version)) { "revision " (version) } },
                     None if item.state() == ActivityState::Retired => " retired",
                     None => " changed",
                 }
@@ -33,7 +33,11 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
             ("Merge", html! { (parts::commit(commit)) " " bdi { (title) } span.soft { " on " bdi { (name) } } })
         }
         ActivityKind::Validation => {
-            ("Trunk", html! { (parts::link(&links::queue(name), name)) " " (state) " at " (parts::commit(commit)) })
+            let badge = if item.state() == ActivityState::Green { parts::Badge::Green } else { parts::Badge::Red };
+            (
+                "Trunk",
+                html! { (parts::link(&links::queue(name), name)) " " (parts::verdict(badge)) " at " (parts::commit(commit)) },
+            )
         }
         ActivityKind::Package => (
             "Package",
@@ -41,7 +45,7 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
                 (parts::link(&links::package(item.package_id.as_deref().unwrap_or_default()), name)) " from " (parts::subject(title))
             },
         ),
-        _ => ("Deployment", html! { bdi { (name) } " runs " (parts::subject(title)) }),
+        _ => ("Deployment", html! { (parts::link(&links::environment(name), name)) " runs " (parts::subject(title)) }),
     };
     html! { li { span.what { (what) } " " (context.when(Some(&item.at), item.region.as_deref())) p.fact { (fact) } } }
 }

@@ -46,15 +46,31 @@ impl Stage {
         found.steps.iter().filter(move |step| step.kind() == kind)
     }
 
+    /// The word of `plimsoll where` for a change that has passed it.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::AskedFor => "Asked for",
-            Self::Spec => "Spec",
-            Self::Merge => "Merge",
-            Self::Trunk => "Trunk",
+            Self::Spec => "Tracked",
+            Self::Merge => "Merged",
+            Self::Trunk => "Green",
             Self::Released => "Released",
-            Self::Packages => "Packages",
+            Self::Packages => "Packaged",
             Self::Running => "Running",
+        }
+    }
+
+    /// As in the command, a stage that is not passed is named by its state.
+    pub(super) fn heading(self, found: &Whereabouts) -> Markup {
+        let states: Vec<_> = self.of(found).map(WhereStep::state).collect();
+        html! {
+            @match (self, &states[..]) {
+                (Self::Merge, [StepState::Open]) => "Open",
+                (Self::Merge, [StepState::Closed]) => "Closed",
+                (Self::Trunk, [only]) => (parts::verdict(badge(*only))),
+                (Self::Trunk, [_, ..]) => "Validated",
+                (Self::Running, [_, ..]) if !states.contains(&StepState::Running) => "Not running",
+                _ => (self.name()),
+            }
         }
     }
 
@@ -111,18 +127,18 @@ async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, pla
         revision.as_ref().map(|revision| if is_merged { PullRequestState::Merged.name() } else { &revision.pr_state });
     let link = links::revision(id, version);
     Ok(html! {
-        p { (parts::link(&link, &format!("{id} v{version}"))) @if let Some(state) = state { " " (parts::pill(state)) } }
+        p { (parts::link(&link, &format!("{id}, revision {version}"))) @if let Some(state) = state { " " (parts::pill(state)) } }
         @if let Some(comparison) = comparison { p.soft { a href={ (link) "#changes" } { (changes::summary(&comparison)) } } }
     })
 }
 
-/// The name of an artifact, and its latest statuses with the oldest first.
+/// The name of an artifact, and its latest statuses with the newest first.
 async fn history(context: &Context, id: &str) -> Read<Markup> {
     let url = artifact::api_url(id).path("/transitions").with("limit", HISTORY_ROWS);
     let entries = context.api.find::<HistoryPage>(url).await?.map(|page| page.items).unwrap_or_default();
     Ok(html! {
         li { p.fact { (parts::link(&links::artifact(id), id)) } }
-        @for (place, entry) in entries.iter().enumerate().rev() {
+        @for (place, entry) in entries.iter().enumerate() {
             li.this[place == 0] data-key=(entry.stamp) { (context.stamped(&entry.stamp)) span.fact { bdi { (entry.status) } } }
         }
     })
@@ -161,7 +177,8 @@ async fn validation(context: &Context, found: &Whereabouts, step: &WhereStep) ->
             None => None,
         };
     Ok(html! {
-        (parts::verdict(badge(step.state()))) " " (parts::commit(step.commit.as_deref().unwrap_or_default()))
+        @if Stage::Trunk.of(found).count() > 1 { (parts::verdict(badge(step.state()))) " " }
+        (parts::commit(step.commit.as_deref().unwrap_or_default()))
         " on " (parts::link(&links::queue(queue), queue))
         @if let Some(request) = request { " " span.soft { (builds::logs(queue, &request)) } }
         (grounds(step, ""))
@@ -169,7 +186,7 @@ async fn validation(context: &Context, found: &Whereabouts, step: &WhereStep) ->
     })
 }
 
-const fn badge(state: StepState) -> Badge {
+pub(super) const fn badge(state: StepState) -> Badge {
     match state {
         StepState::Green => Badge::Green,
         StepState::Red => Badge::Red,
@@ -203,10 +220,23 @@ fn release(step: &WhereStep) -> Markup {
     }
 }
 
-fn running(step: &WhereStep) -> Markup {
+/// An environment, with a mark for whether it runs the change.
+pub(super) fn environment(step: &WhereStep) -> Markup {
     let name = step.name.as_deref().unwrap_or_default();
+    let (class, symbol, state) = match step.state() {
+        StepState::Running => ("good", "green", "Running"),
+        StepState::Unknown => ("odd", "odd", "Unknown"),
+        _ => ("soft", "waiting", "Not running"),
+    };
     html! {
-        (parts::external(step.url.as_deref().unwrap_or_default(), name))
+        span.verdict.(class) role="img" aria-label=(state) title=(state) { (parts::icon(symbol)) } " "
+        (parts::link(&links::environment(name), name))
+    }
+}
+
+fn running(step: &WhereStep) -> Markup {
+    html! {
+        (environment(step))
         @if let Some(text) = step.reason.as_ref().or(step.tag.as_ref()) { bdi.soft { ": " (text) } }
         (grounds(step, step.reason.as_deref().unwrap_or_default()))
     }

@@ -3,6 +3,7 @@
 //! Each other folder has a page of its own. The script puts that page's list into the folder when it is opened; without the script, the
 //! folder has a link to it.
 
+use futures_util::future::join_all;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{DirectiveFolder, DirectiveLeaf, DirectiveRevision, DirectiveRevisions};
 
@@ -101,7 +102,9 @@ async fn folder(context: &Context, path: &str, page: Option<&str>) -> Read<Direc
 async fn revisions(context: &Context, id: &str, page: Option<&str>) -> Read<DirectiveRevisions> {
     let limit = if page.is_some() { MORE_REVISIONS } else { FIRST_REVISIONS };
     let url = Url::new("/directives").name(id).path("/revisions").with("content", false).with("limit", limit);
-    context.api.get(url.with_some("page", page)).await
+    let mut list: DirectiveRevisions = context.api.get(url.with_some("page", page)).await?;
+    join_all(list.revisions.iter_mut().map(|revision| context.api.settle(revision))).await;
+    Ok(list)
 }
 
 /// The open entry is shown even if it is on a later page, or retired.

@@ -3,11 +3,11 @@
 use http::StatusCode;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    Colour, RequestState, ValidationCommit, ValidationCommitPage, ValidationQueue, ValidationQueuePage,
-    ValidationRequest, ValidationWhy,
+    Colour, RequestState, RolloutEnvironment, RolloutEnvironmentList, RunnerKind, ValidationCommit,
+    ValidationCommitPage, ValidationQueue, ValidationQueuePage, ValidationRequest, ValidationWhy,
 };
 
-use super::builds;
+use super::{builds, cards};
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
@@ -79,10 +79,12 @@ async fn queue_row(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
 async fn line(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
     let url = builds::api_url(&queue.name).path("/commits").with("limit", COMMIT_ROWS);
     let commits: ValidationCommitPage = context.api.get(url.with_some("page", context.query.get("commits"))).await?;
+    let deployed = cards::api_url().with_some("repository", queue.repository.as_ref());
+    let environments: RolloutEnvironmentList = context.api.find(deployed).await?.unwrap_or_default();
     let mut rows = Vec::new();
     for commit in &commits.items {
         let request = builds::request(context, &queue.name, commit.request_id.as_deref()).await?;
-        rows.push(commit_row(context, queue, commit, request.as_ref()));
+        rows.push(commit_row(context, queue, commit, request.as_ref(), &environments.items));
     }
     Ok(html! {
         section #line {
@@ -98,8 +100,12 @@ fn commit_row(
     queue: &ValidationQueue,
     commit: &ValidationCommit,
     request: Option<&ValidationRequest>,
+    environments: &[RolloutEnvironment],
 ) -> Markup {
-    let state = state_of(commit, request);
+    let is_external = queue.runner() == RunnerKind::External;
+    let state = if is_external && commit.degree.is_none() { Badge::NotReported } else { state_of(commit, request) };
+    let duration = request.filter(|_| !is_external).and_then(|request| builds::duration(request.attempts.last()?));
+    let runs_it = |one: &&RolloutEnvironment| one.runs.as_ref().is_some_and(|runs| runs.commit == commit.commit);
     let is_last_green = queue.last_green.as_ref().is_some_and(|green| green.commit == commit.commit);
     let remark = match state {
         Badge::Red => Some("Failed"),
@@ -114,7 +120,15 @@ fn commit_row(
             p.fact {
                 (parts::commit(&commit.commit)) " "
                 span {
-                    bdi { (commit.title) }
+                    bdi { (commit.title) } " "
+                    span.soft {
+                        "by " bdi { (commit.author) }
+                        @if let Some(duration) = duration { ", built in " span.nowrap { (duration) } }
+                        @if let Some(request) = request.filter(|_| remark.is_none()) { ". " span.nowrap { (builds::logs(&queue.name, request)) } }
+                    }
+                    @for environment in environments.iter().filter(runs_it) {
+                        " " a.pill href=(links::environment(&environment.name)) title="It runs this commit" { bdi { (cards::short_name(environment)) } }
+                    }
                     @if let Some((remark, request)) = remark.zip(request) {
                         br; span.soft { (remark) @if state != Badge::Building { (builds::cause(request)) } ". " (builds::logs(&queue.name, request)) }
                     }
@@ -129,6 +143,7 @@ fn badge_of(queue: &ValidationQueue) -> Badge {
     match queue.colour() {
         Some(Colour::Green) => Badge::Green,
         Some(Colour::Red) => Badge::Red,
+        _ if queue.runner() == RunnerKind::External => Badge::NotReported,
         _ => Badge::NeverChecked,
     }
 }

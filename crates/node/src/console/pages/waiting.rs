@@ -32,7 +32,7 @@ pub(super) fn summary(context: &Context, found: &Whereabouts) -> Markup {
             (Some(WaitKind::PullRequest), _) => "Waiting for a pull request.",
             (Some(WaitKind::Merge), Some(StepState::Reverted)) => "Merged, and then reverted.",
             (Some(WaitKind::Merge), _) => "Waiting for its merge.",
-            (Some(WaitKind::Validation), _) => { (merged) ", and waiting for the trunk." },
+            (Some(WaitKind::Validation), _) => { (merged) ", and waiting for a green build." },
             (Some(WaitKind::Package), _) => { (merged) ", and waiting for a package." },
             (Some(_), _) if running.is_empty() => "Not running anywhere yet.",
             _ if waits.is_some() || !(running.is_empty() || others.is_empty()) => { "Running in " (running.len()) " of " (running.len() + others.len()) " environments." },

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use plimsoll_wire::http::v1::{MatchKind, Projection, StaleHistory, Whereabouts};
 
 use super::steps::{self, Stage};
-use super::{artifact, waiting};
+use super::{artifact, search, waiting};
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
@@ -20,7 +20,9 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
         Ok(found) if found.matches.is_empty() => change(context, &found).await,
         Ok(found) => several(context, text, &found).await,
-        Err(problem) if problem.status == 404 => Ok(nothing(text, &problem.detail)),
+        Err(problem) if problem.status == 404 => {
+            Ok(search::page(context, text).await.unwrap_or_else(|| nothing(text, &problem.detail)))
+        }
         Err(problem) => Err(problem),
     }
 }
@@ -37,7 +39,7 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
         }
         rows.push(html! {
             li.here[is_here].later[is_later] aria-current=[is_here.then_some("step")] data-key=(stage.name()) {
-                h2.what { (stage.name()) } " "
+                h2.what { (stage.heading(found)) } " "
                 @if is_here { (waiting::explanation(context, found, stage)) }
                 @if has_steps { (steps::rows(context, found, stage).await?) } @else if is_later { p.fact { (stage.outlook()) } }
             }
@@ -51,14 +53,17 @@ async fn change(context: &Context, found: &Whereabouts) -> Read<Page> {
                 p.soft { (parts::external(found.pr_url.as_deref().unwrap_or_default(), &found.of)) }
             }
             h1 { bdi { (title) } }
-            p.lead { (waiting::summary(context, found)) }
+            p.lead { b { (waiting::summary(context, found)) } }
+            @if Stage::Running.of(found).next().is_some() {
+                ul.marks { @for step in Stage::Running.of(found) { li { (steps::environment(step)) } } }
+            }
         }
         ol.rows.way { @for row in rows { (row) } }
     };
     Ok(Page::new(&found.of, main))
 }
 
-fn notice(context: &Context, stale: &StaleHistory) -> Markup {
+pub(super) fn notice(context: &Context, stale: &StaleHistory) -> Markup {
     let repository = html! { bdi { (stale.repository.as_deref().unwrap_or("the repository")) } };
     html! {
         p.notice {
@@ -105,7 +110,8 @@ async fn several(context: &Context, text: &str, found: &Whereabouts) -> Read<Pag
 }
 
 fn nothing(text: &str, detail: &str) -> Page {
-    let lead = html! { "No pull request, commit, spec, package or digest here is called " q { bdi { (text) } } "." };
+    let lead =
+        html! { "No pull request, commit, spec, package, title or environment here matches " q { bdi { (text) } } "." };
     let help = html! {
         p { (parts::detail(detail.strip_prefix(NO_MATCH).unwrap_or(detail))) }
         p {

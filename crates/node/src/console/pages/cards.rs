@@ -1,0 +1,82 @@
+//! The cards of environments: what runs in each, and how many changes wait for it.
+
+use maud::{Markup, html};
+use plimsoll_wire::http::v1::{ComparisonSide, Deployment, RolloutEnvironment, RolloutGap, SideKind};
+
+use crate::console::context::Context;
+use crate::console::links::{self, Url};
+use crate::console::{parts, words};
+
+pub(super) fn api_url() -> Url {
+    Url::new("/rollout/environments")
+}
+
+/// Cards name their repositories if those differ.
+pub(super) fn list(context: &Context, environments: &[RolloutEnvironment]) -> Markup {
+    let mut repositories = environments.iter().filter_map(|one| one.repository.as_ref());
+    let is_mixed = repositories.next().is_some_and(|first| repositories.any(|other| other != first));
+    html! {
+        ol.places aria-label="Environments" {
+            @for environment in environments {
+                @let RolloutEnvironment { name, current, repository, runs, gap } = environment;
+                li {
+                    h2 { (parts::link(&links::environment(name), short_name(environment))) (pending(current)) }
+                    @if let Some(repository) = repository.as_ref().filter(|_| is_mixed) { p.soft { bdi { (repository) } } }
+                    p { (version(current, runs.as_ref())) " " span.soft { "for " (context.lasting(&current.deployed_at)) } }
+                    @match gap {
+                        Some(gap) if gap.arrives + gap.leaves == 0 => p { (summary(gap)) },
+                        Some(gap) => p { a href={ (links::environment(name)) "#waiting" } { (summary(gap)) } },
+                        None if runs.is_none() => p.soft { "Not a known commit" },
+                        None => {},
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// `production` for a forge's `acme/web/production`.
+pub(super) fn short_name(RolloutEnvironment { name, repository, .. }: &RolloutEnvironment) -> &str {
+    let rest = repository.as_ref().and_then(|repository| name.strip_prefix(repository)?.strip_prefix('/'));
+    rest.filter(|rest| !rest.is_empty()).unwrap_or(name)
+}
+
+/// The release of a deployment, or else its commit, its image or its package.
+pub(super) fn version(deployment: &Deployment, runs: Option<&ComparisonSide>) -> Markup {
+    html! {
+        @if let Some(tag) = runs.and_then(|runs| runs.tag.as_ref()) {
+            bdi { (tag) }
+        } @else if let Some(commit) = runs.map(|runs| &*runs.commit).or(digits(deployment)) {
+            code { (format!("{commit:.7}")) }
+        } @else if let Some(name) = deployment.image.as_ref().or(deployment.package_name.as_ref()) {
+            bdi { (name) }
+        }
+    }
+}
+
+/// The commit of a deployment, without its repository.
+pub(super) fn digits(deployment: &Deployment) -> Option<&str> {
+    deployment.commit.as_ref()?.rsplit('@').next()
+}
+
+pub(super) fn pending(deployment: &Deployment) -> Markup {
+    html! {
+        @if deployment.pending { " " span.pill.pending title="Only this node knows it, until it has a quorum again" { "pending" } }
+    }
+}
+
+/// `2 changes wait, 1 leaves`.
+pub(super) fn summary(RolloutGap { to, arrives, leaves }: &RolloutGap) -> Markup {
+    let ending = |count: u64| if count == 1 { "s" } else { "" };
+    html! {
+        @match (*arrives, *leaves) {
+            (0, 0) if to.kind() == SideKind::Green => "Has all that is green",
+            (0, 0) => { "Same as " bdi { (to.name) } },
+            (0, leaves) => { (words::count(leaves, "change")) " would leave" },
+            (arrives, leaves) => {
+                (words::count(arrives, "change")) " wait" (ending(arrives))
+                @if leaves > 0 { ", " (words::number(leaves)) " leave" (ending(leaves)) }
+            },
+        }
+    }
+}
