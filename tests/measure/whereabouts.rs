@@ -21,12 +21,20 @@ const ENVIRONMENTS: usize = 10;
 /// For each way in, at each node.
 const QUESTIONS: usize = 500;
 
+const DELIVERIES: usize = 20;
+
+/// It only sends webhooks, and is never called.
+const FORGE: &str = "forge = 'gitlab'\nforge_api = 'https://git.example/api/v4'\npoll_s = 0\ndeployments = ['live-*']";
+
 const BATCH_ARTIFACTS: usize = 2_500;
 const WRITERS: usize = 16;
 
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     plimsoll_tests::machine::command("git", &["--version"])?;
-    let mut trunk = Trunk::start(3, "runner = 'fake'\npoll_s = 0\nrepository = 'acme/web'");
+    let mut trunk = Trunk::empty();
+    let queue = trunk.queue_table("main", "runner = 'fake'\npoll_s = 0\nrepository = 'acme/web'");
+    let repository = format!("tenant = 'acme'\nname = 'acme/web'\ngit = {:?}\n{FORGE}", trunk.path("web"));
+    trunk.serve(3, &format!("gitlab_secrets = 'acme:hush'\n{queue}[[repositories]]\n{repository}"));
     let commits = merge_all(&trunk);
     track_all(trunk.node());
     let digests = release_all(trunk.node(), &commits);
@@ -50,6 +58,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let what = format!("by {way}, at each of three nodes: p99 (p50 is {} ms)", digits(taken[taken.len() / 2]));
         table.at_most(&what, 10.0, taken[taken.len() * 99 / 100], "ms");
     }
+    let slowest = (0..DELIVERIES).map(|turn| deliver(&trunk, turn, &commits[0])).fold(0.0, f64::max);
+    table.at_most("a forge's delivery shows at all three nodes: the slowest of 20", 1_000.0, slowest, "ms");
     trunk.kill_node(0);
     trunk.start_node(0);
     let started = Instant::now();
@@ -70,6 +80,24 @@ fn ask(node: &Node, name: &str) -> f64 {
     let steps = answer.json()["steps"].as_array().map_or(0, Vec::len);
     assert!(steps >= 3 + ARTIFACTS / PULL_REQUESTS + ENVIRONMENTS, "{name}: {}", answer.text);
     taken
+}
+
+/// Delivers a deployment to one node. Returns the milliseconds until all nodes show it.
+fn deliver(trunk: &Trunk, turn: usize, commit: &str) -> f64 {
+    let environment = format!("live-{turn:02}");
+    let delivery = json!({
+        "object_kind": "deployment", "project": {"path_with_namespace": "acme/web"}, "deployment_id": turn, "status": "success",
+        "status_changed_at": "2026-04-22 18:04:11 +0000", "environment": environment,
+        "commit_url": format!("https://git.example/acme/web/-/commit/{commit}"),
+    });
+    let headers = [("x-gitlab-token", "hush"), ("content-type", "application/json")];
+    let receiver = trunk.running().nth(turn % 3).expect("three nodes run");
+    let begun = Instant::now();
+    assert_eq!(receiver.send("POST", "/webhooks/gitlab/acme", &headers, delivery.to_string().as_bytes()).status, 204);
+    for node in trunk.running() {
+        until("the delivery shows", || node.get("/where?of=acme/web%231").text.contains(&environment));
+    }
+    begun.elapsed().as_secs_f64() * 1e3
 }
 
 fn url(number: usize) -> String {
