@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{ComparedChange, Comparison, ComparisonSide, Direction, LeaveReason, SideKind};
+use plimsoll_client::wire::http::v1::{ComparedChange, Comparison, ComparisonSide, Direction, SideKind};
 use plimsoll_client::{Client, CommitRef, CompareQuery, Consistency, PageQuery, UnixNanos, markdown_text};
 use plimsoll_node::platform::system_time;
 
+use crate::checkout::named_or_checked_out;
 use crate::failure::Failure;
 use crate::options::ConsistencyArguments;
 use crate::printer::table::{short, table};
@@ -31,11 +32,11 @@ pub(crate) struct CompareArguments {
     /// Write release notes in Markdown, also into a file or a pipe.
     #[arg(long)]
     markdown: bool,
-    /// Exit with 4 if a change would leave although it was not reverted, such as a hotfix that is not merged back. This needs a quorum.
+    /// Exit with 4 if the new side lacks a change or a revert that the old one has, such as a hotfix that is not merged back. This needs a quorum.
     #[arg(long)]
     fail_if_missing: bool,
     /// A pull request or commit that may be missing. It can be repeated.
-    #[arg(long, value_name = "CHANGE", requires = "fail_if_missing")]
+    #[arg(long, value_name = "CHANGE", requires = "fail_if_missing", value_delimiter = ',')]
     allow: Vec<String>,
     #[command(flatten)]
     consistency: ConsistencyArguments,
@@ -51,16 +52,29 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
     if let Some(stale) = &comparison.stale_history {
         printer.remark(format!("{}. Branches and tags may have moved since.", trouble(stale)));
     }
-    let is_allowed = |change: &ComparedChange| arguments.allow.iter().any(|name| is_named(change, name.trim()));
-    let missing =
-        comparison.items.iter().filter(|change| change.reason() == Some(LeaveReason::Missing) && !is_allowed(change));
-    let missing: Vec<&str> = missing.map(ComparedChange::label).collect();
-    if !arguments.fail_if_missing || missing.is_empty() {
+    if arguments.fail_if_missing { check_missing(&comparison, &arguments.allow, printer) } else { Ok(()) }
+}
+
+fn check_missing(
+    Comparison { from, to, items, .. }: &Comparison,
+    allowed: &[String],
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut missing = Vec::new();
+    for change in items.iter().filter(|change| change.is_missing()) {
+        let what = format!("{}{}", if change.reason.is_none() { "the revert of " } else { "" }, change.label());
+        if allowed.iter().any(|name| is_named(change, name.trim())) {
+            printer.remark(format!("It is allowed that {what} is missing."));
+        } else {
+            missing.push(what);
+        }
+    }
+    if missing.is_empty() {
         return Ok(());
     }
     let more = if missing.len() > NAMED_MAX { " and more" } else { "" };
     let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
-    let Comparison { from, to, .. } = &comparison;
+
     Err(Failure::Undoes {
         detail: format!(
             "{} lacks {named}{more}, which {} has: merge that, or excuse it with --allow",
@@ -71,13 +85,15 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
 
 async fn all_pages(client: &Client, arguments: &CompareArguments) -> Result<Comparison, Failure> {
     let mut sides = CompareQuery::new(&arguments.from);
-    sides.to.clone_from(&arguments.to);
+    if let Some(to) = &arguments.to {
+        sides.to = Some(named_or_checked_out(Some(to)).await?);
+    }
     sides.repository.clone_from(&arguments.repository);
     // A gate must not miss the hotfix that another region has just reported.
     let consistency = if arguments.fail_if_missing { Consistency::Latest } else { arguments.consistency.into() };
     let read = async |page| {
         let found = client.compare(&sides, &PageQuery { limit: Some(1_000), page }, consistency).await;
-        found.map_err(Failure::request(format!("compare {:?}", sides.from)))
+        found.map_err(Failure::request("compare".to_owned()))
     };
     let mut whole = read(None).await?;
     while let Some(next) = whole.next.take() {
@@ -140,15 +156,11 @@ fn detail(change: &ComparedChange, now: UnixNanos) -> String {
         .filter(|_| change.reason.is_none())
         .map(|at| format!("{verb} {} ago", age(now.since(at))));
     let validation = change.validation.as_ref().map(|state| state.replace('_', " "));
-    [when, validation, cause(change), change.doubt.clone()].into_iter().flatten().collect::<Vec<_>>().join(", ")
-}
-
-fn cause(change: &ComparedChange) -> Option<String> {
-    match change.reason() {
-        Some(LeaveReason::Missing) if change.on_default_branch => Some("missing".to_owned()),
-        Some(LeaveReason::Missing) => Some("missing: a hotfix that is not merged back".to_owned()),
-        _ => change.evidence.as_ref().map(|evidence| evidence.message.clone()).or_else(|| change.reason.clone()),
-    }
+    [when.as_deref(), validation.as_deref(), change.cause(), change.doubt.as_deref()]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn age(age: Duration) -> String {
@@ -168,7 +180,7 @@ fn release_notes(Comparison { from, to, items, .. }: &Comparison) -> String {
         lines.push(format!("\n### {heading}\n"));
         lines.extend(group.iter().map(|change| {
             let facts: Vec<_> =
-                [Some(change.label().to_owned()), cause(change), change.doubt.clone()].into_iter().flatten().collect();
+                [Some(change.label()), change.cause(), change.doubt.as_deref()].into_iter().flatten().collect();
             format!("- {} ({})", markdown_text(&change.title), facts.join(", "))
         }));
     }

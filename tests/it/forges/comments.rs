@@ -88,9 +88,9 @@ fn nothing_is_written_for_the_past_a_first_deployment_or_an_unlisted_environment
     team.trunk.kill_node(0);
     team.trunk.write("plimsoll.toml", &config(&team));
     team.trunk.start_node(0);
-    deploy(&team.trunk, "production", &first);
     deploy(&team.trunk, "preview", &first);
-    announce(&team.trunk, "preview", &second);
+    deploy(&team.trunk, "preview", &second);
+    announce(&team.trunk, "production", &first);
     assert_eq!(team.server.count(""), 0);
 
     deploy(&team.trunk, "staging", &"f".repeat(40));

@@ -42,6 +42,33 @@ fn a_deployment_shows_what_it_brings_and_is_stopped_before_it_undoes_a_hotfix() 
 }
 
 #[test]
+fn a_deployment_is_stopped_before_it_undoes_a_revert_unless_the_change_was_applied_again() {
+    let team = follow(1);
+    let broken = change(&team, "login", "Add a login (#2)");
+    team.trunk.git(&["switch", "-c", "release-1.1"]);
+    team.trunk.git(&["revert", "--no-edit", &broken]);
+    team.trunk.git(&["tag", "v1.1.1"]);
+    team.trunk.git(&["switch", "main"]);
+    change(&team, "cart", "Keep the cart (#3)");
+    team.trunk.git(&["revert", "--no-edit", &broken]);
+    team.trunk.git(&["revert", "--no-edit", "HEAD"]);
+    let head = change(&team, "fix", "Mend the login (#4)");
+    until_step(&team, "#4", "merged merged main");
+    let gate = |to: &str| team.run(&["compare", "v1.1.1", to, "--fail-if-missing"]).code;
+    assert_eq!([gate(&broken), gate(&head)], [4, 0]);
+}
+
+#[test]
+fn nothing_stands_in_for_an_earlier_environment_that_runs_an_unknown_commit() {
+    let team =
+        follow_with(1, |_| "[[environments]]\ntenant = 'acme'\nname = 'production'\nafter = 'staging'\n".to_owned());
+    team.succeeds(&["deployed", "v1.0.0", "--to", "production"]);
+    team.succeeds(&["deployed", "acme/web@aaaaaaa", "--to", "staging"]);
+    let answer = team.trunk.node().get("/compare?from=production");
+    assert!(answer.status == 404 && answer.text.contains("name the other side"), "{}", answer.text);
+}
+
+#[test]
 fn later_pages_compare_the_same_commits_after_the_environment_has_moved() {
     let team = follow(1);
     let [.., head] = [2, 3].map(|number| change(&team, "file", &format!("Change (#{number})")));

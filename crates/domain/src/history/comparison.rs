@@ -3,7 +3,7 @@
 //! The difference comes from the commits that lie on one side alone. Each stands for a change: its own, or the one that it copies or
 //! reverts. Whether a side contains that change is then asked as for `where`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
@@ -58,6 +58,15 @@ pub struct Changes<'a, Reports> {
     pub reports: &'a Reports,
 }
 
+impl Change {
+    pub fn follow(self, history: &History) -> Reach {
+        match self.number {
+            Some(number) => history.follow_pull_request(number, self.commit),
+            None => history.follow_commit(self.commit),
+        }
+    }
+}
+
 impl<Reports: ReportedMerges> Changes<'_, Reports> {
     /// Those that arrive, and then those that leave, each oldest first.
     pub fn between(&self, from: Vertex, to: Vertex) -> Result<Vec<Difference>, TooFarApart> {
@@ -81,16 +90,15 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     /// The changes that the latest commits of a first-parent line have brought, copied or reverted, newest first.
     pub fn latest(&self, head: Vertex, count: usize) -> Vec<Change> {
         let graph = &self.history.graph;
-        let commits =
-            graph.line(head).take(count).flat_map(|commit| [commit].into_iter().chain(graph.brought_in(commit)));
-        self.behind(commits.take(COMMITS_APART_MAX).collect()).into_iter().rev().take(count).collect()
-    }
-
-    pub fn follow(&self, Change { commit, number }: Change) -> Reach {
-        match number {
-            Some(number) => self.history.follow_pull_request(number, commit),
-            None => self.history.follow_commit(commit),
+        let mut places = BTreeMap::new();
+        for commit in graph.line(head).take(count) {
+            let brought = [commit].into_iter().chain(graph.brought_in(commit)).take(COMMITS_APART_MAX);
+            // A reverted change keeps its place. One that was picked from a release takes the place of its copy.
+            places.extend(self.behind(brought.collect()).into_iter().map(|change| (change, commit.min(change.commit))));
         }
+        let mut latest: Vec<_> = places.keys().copied().collect();
+        latest.sort_by_key(|change| places[change]);
+        latest.into_iter().rev().take(count).collect()
     }
 
     /// The commits whose changes the two sides can differ in.
@@ -121,7 +129,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     fn findings(&self, change: Change, sides: [Vertex; 2]) -> [Finding; 2] {
         let traced = self.history.trace(change.commit, change.number);
         if traced.is_linked(&self.history.links) {
-            let reach = self.follow(change);
+            let reach = change.follow(self.history);
             sides.map(|side| reach.at(side))
         } else {
             sides.map(|side| traced.by_ancestry(&self.history.graph, side))

@@ -5,7 +5,7 @@
 /// A backslash does not stop a forge from notifying `@name`, or from linking `#7`. Only a code span does, so all but plain words get one.
 pub fn markdown_text(text: &str) -> String {
     let words: Vec<&str> = text
-        .split(|letter: char| letter.is_whitespace() || letter.is_control())
+        .split(|letter: char| letter.is_whitespace() || letter.is_control() || changes_direction(letter))
         .filter(|word| !word.is_empty())
         .collect();
     let line = words.join(" ");
@@ -16,6 +16,11 @@ pub fn markdown_text(text: &str) -> String {
     let fence = "`".repeat(longest_run + 1);
     let padding = if longest_run > 0 { " " } else { "" };
     format!("{fence}{padding}{line}{padding}{fence}")
+}
+
+/// Such a character would also reverse our own text after it.
+const fn changes_direction(letter: char) -> bool {
+    matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Letters with digits could be a commit, or an issue as in `GH-7`.
@@ -49,6 +54,7 @@ mod tests {
         ] {
             assert_eq!(markdown_text(other), format!("`{other}`"));
         }
+        assert_eq!(markdown_text("Turn\u{202e}around"), "Turn around");
         assert_eq!(markdown_text("`` @all\n# x `"), "``` `` @all # x ` ```");
     }
 }

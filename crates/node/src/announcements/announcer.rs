@@ -82,7 +82,7 @@ pub(crate) fn announcers(
         };
         let tenant = &repository.settings.tenant;
         let forge = Comments::new(app, tenant, options.clone(), dialer());
-        let commenter = Commenter { repository: Arc::clone(repository), forge };
+        let commenter = Commenter::new(Arc::clone(repository), forge);
         let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
         announcers.extend(new(tenant, name, Audience::PullRequests(Box::new(commenter))));
     }
@@ -172,6 +172,9 @@ impl Announcer {
         let rollout = match &mut self.audience {
             Audience::PullRequests(commenter) => {
                 let name = short_name(environment).unwrap_or_else(|| environment.name.clone());
+                if !commenter.lists(&name) {
+                    return Ok(None);
+                }
                 let found = context.rollout(slice::from_ref(&commenter.repository), environment, name).await?;
                 let Some(rollout) = found else { return Ok(None) };
                 let writes = if is_news && !rollout.is_first { Writes::All } else { Writes::EditsOnly };

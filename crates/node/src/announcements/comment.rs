@@ -37,7 +37,7 @@ fn state(history: &History, reach: &Reach, deployments: &[DeployedCommit]) -> Op
         (Presence::Absent, Some(time)) => format!("**no longer running**, rolled back on {time}"),
         (Presence::Reverted | Presence::Absent, None) => "not running".to_owned(),
     };
-    Some(match doubt(history, finding) {
+    Some(match doubt(history, reach.at(deployments[0].commit)) {
         Some(doubt) => format!("{state} ({})", markdown_text(&doubt)),
         None => state,
     })

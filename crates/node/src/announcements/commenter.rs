@@ -3,10 +3,12 @@
 //! The deployment only selects the pull requests. Each text comes from what runs now, so a repeated or delayed pass writes nothing old.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use plimsoll_domain::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 use tokio::time::sleep;
@@ -18,7 +20,6 @@ use crate::forges::client::rate_limited::PollError;
 use crate::forges::comments::{Comments, IfMissing};
 use crate::repositories::followed::Followed;
 use crate::whereabouts::comparison::{CompareError, Comparer};
-use crate::whereabouts::reported_merges::with_changes;
 use crate::whereabouts::sides::Sides;
 
 /// Each new comment notifies people, and GitHub allows 500 an hour. Always the newest pull requests get them, so a repeat adds none.
@@ -29,7 +30,9 @@ const TRIES_MAX: u32 = 8;
 
 pub(super) struct Commenter {
     pub(super) repository: Arc<Followed>,
-    pub(super) forge: Comments,
+    forge: Comments,
+    /// The pull requests that were given up, with their merges. Their comments may be untrue, so each later deployment tries them once.
+    overdue: BTreeMap<Number, CommitId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,15 +62,21 @@ enum PassError {
 }
 
 impl Commenter {
+    pub(super) const fn new(repository: Arc<Followed>, forge: Comments) -> Self {
+        Self { repository, forge, overdue: BTreeMap::new() }
+    }
+
+    pub(super) fn lists(&self, environment: &EnvironmentName) -> bool {
+        self.forge.options.comment.iter().any(|listed| is_same(&self.repository, listed, environment))
+    }
+
     pub(super) async fn announce(
         &mut self,
         context: &Context,
         rollout: &Rollout,
         writes: Writes,
     ) -> Result<(), LedgerError> {
-        let is_listed =
-            self.forge.options.comment.iter().any(|listed| is_same(&self.repository, listed, &rollout.environment));
-        let Some(from) = rollout.from.filter(|_| is_listed) else { return Ok(()) };
+        let Some(from) = rollout.from else { return Ok(()) };
         let mut pending = match rollout.comparer.between(context.ledger.ledger(), from, rollout.to).await {
             Ok(differences) => select(&differences, writes),
             Err(CompareError::Ledger(error)) => return Err(error),
@@ -92,14 +101,34 @@ impl Commenter {
                     tries += 1;
                     if tries == TRIES_MAX {
                         tracing::error!(consumer = %context.consumer, count = pending.len(), %error, "comments are given up");
+                        self.postpone(&rollout.comparer, &pending);
                         return Ok(());
                     }
                     sleep(backoff(tries)).await;
                 }
             }
         }
-        context.succeeded();
+        match self.retry_overdue(context, &rollout.comparer).await {
+            Ok(()) => context.succeeded(),
+            Err(error) => context.health.failed(error),
+        }
         Ok(())
+    }
+
+    fn postpone(&mut self, comparer: &Comparer, pending: &[Pending]) {
+        self.overdue.extend(pending.iter().map(|one| (one.number, comparer.history.id(one.change.commit))));
+    }
+
+    async fn retry_overdue(&mut self, context: &Context, comparer: &Comparer) -> Result<(), PassError> {
+        let edit = |(number, merge): (&Number, &CommitId)| {
+            let change = Change { commit: comparer.history.find(merge.as_str())?, number: Some(*number) };
+            Some(Pending { change, number: *number, if_missing: IfMissing::Skip })
+        };
+        let mut pending: Vec<_> = self.overdue.iter().filter_map(edit).collect();
+        let outcome = if pending.is_empty() { Ok(()) } else { self.pass(context, comparer, &mut pending).await };
+        self.overdue.clear();
+        self.postpone(comparer, &pending);
+        outcome
     }
 
     /// Tries each pull request once, and removes those that are done.
@@ -111,11 +140,11 @@ impl Commenter {
     ) -> Result<(), PassError> {
         let author = self.forge.sign_in().await?;
         let environments = listed(context, comparer, &self.forge.options.comment).await?;
-        let Comparer { repository, history } = comparer;
+        let history = &comparer.history;
         let mut outcome = Ok(());
         for index in (0..pending.len()).rev() {
             let Pending { change, number, if_missing } = pending[index];
-            let reach = with_changes(context.ledger.ledger(), repository, history, |changes| changes.follow(change))?;
+            let reach = change.follow(history);
             match self.forge.put(&author, number, &comment::text(history, &reach, &environments), if_missing).await {
                 Ok(()) => _ = pending.remove(index),
                 Err(error) if error.affects_all_requests() => return Err(error.into()),

@@ -14,6 +14,7 @@ use tower::ServiceExt as _;
 
 use super::links::Url;
 use super::state::Console;
+use crate::repositories::followed::without_fetches;
 
 /// A read, or the problem that the API answered with.
 pub(super) type Read<Answer> = Result<Answer, Box<Problem>>;
@@ -46,7 +47,8 @@ impl Api {
     /// Gives an open revision the state that `where` shows: a merge that is on the branch may never have been reported.
     pub(super) async fn settle(&self, revision: &mut DirectiveRevision) {
         if revision.pr_state == PullRequestState::Open.name()
-            && let Ok(found) = self.get::<Whereabouts>(Url::new("/where").with("of", &revision.pr_url)).await
+            && let Ok(found) =
+                without_fetches(self.get::<Whereabouts>(Url::new("/where").with("of", &revision.pr_url))).await
             && found.steps.iter().any(|step| step.kind() == StepKind::Merged && step.state() == StepState::Merged)
         {
             revision.pr_state = PullRequestState::Merged.to_string();

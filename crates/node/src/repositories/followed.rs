@@ -22,6 +22,15 @@ use crate::validation::queue_handle::QueueHandle;
 /// How long a request waits for fetches in all.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
 
+tokio::task_local! {
+    static WITHOUT_FETCHES: ();
+}
+
+/// Runs a read whose misses start no fetch. An open page of the console would start one every few seconds.
+pub(crate) async fn without_fetches<Answer>(read: impl Future<Output = Answer>) -> Answer {
+    WITHOUT_FETCHES.scope((), read).await
+}
+
 pub(crate) struct Followed {
     pub(crate) settings: RepositorySettings,
     pub(crate) name: Option<RepositoryName>,
@@ -85,12 +94,12 @@ impl Followed {
 
     /// Asks for a fetch, as a request has named something that may be new. Such fetches are rate-limited.
     pub(crate) fn fetch_soon(&self) {
-        self.plan(|schedule| schedule.demand(Instant::now()));
+        self.demand();
     }
 
     /// The same, and waits until `deadline` if that fetch may start now or another is running. Returns whether it has waited.
     pub(crate) async fn fetch_missing(&self, deadline: Instant) -> bool {
-        let number = self.plan(|schedule| schedule.demand(Instant::now()));
+        let number = self.demand();
         let Some(number) = number.filter(|_| self.upstream.is_some()) else { return false };
         self.wait_for(number, deadline).await;
         true
@@ -121,6 +130,14 @@ impl Followed {
             && queues.any(|((queue, head), known)| {
                 head != known && *head != snapshot.history.branch_head(&queue.settings.branch)
             })
+    }
+
+    /// Returns the number of the fetch that is worth a wait.
+    fn demand(&self) -> Option<u64> {
+        if WITHOUT_FETCHES.try_with(|()| ()).is_ok() {
+            return None;
+        }
+        self.plan(|schedule| schedule.demand(Instant::now()))
     }
 
     /// Changes the schedule, and wakes the task if the next fetch is due at another time then.

@@ -3,16 +3,16 @@
 use std::panic::resume_unwind;
 use std::sync::Arc;
 
-use plimsoll_domain::history::{Change, Difference, Direction, History, TooFarApart, Vertex};
+use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
 use thiserror::Error;
 
-use super::evidence::{doubt, evidence};
+use super::evidence::{doubt, evidence, undone_revert};
 use super::package_index::Source;
-use super::reported_merges::with_changes;
+use super::reported_merges::{LedgerMerges, with_changes};
 use super::verdict::validation;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
@@ -61,8 +61,17 @@ impl Comparer {
         from: Vertex,
         to: Vertex,
     ) -> Result<Vec<Difference>, CompareError> {
+        Ok(self.ask(ledger, move |changes| changes.between(from, to)).await??)
+    }
+
+    /// Asks a question that may take long.
+    pub(super) async fn ask<Answer: Send + 'static>(
+        &self,
+        ledger: &Ledger,
+        question: impl FnOnce(&Changes<'_, LedgerMerges<'_>>) -> Answer + Send + 'static,
+    ) -> Result<Answer, LedgerError> {
         let (Self { repository, history }, ledger) = (self.clone(), ledger.clone());
-        let compare = move || Ok(with_changes(&ledger, &repository, &history, |changes| changes.between(from, to))??);
+        let compare = move || with_changes(&ledger, &repository, &history, question);
         if self.history.commit_count() < INLINE_COMMITS_MAX {
             return compare();
         }
@@ -91,11 +100,19 @@ impl Comparer {
             pull_request: change.number.map(|number| number.to_string()),
             commit: history.id(change.commit).to_string(),
             at: history.committed_at(change.commit).to_text(),
-            on_default_branch: history.is_in_default_branch(change.commit),
+            on_default_branch: self.has_reached_default_branch(change),
             validation: validation.map(|state| state.to_string()),
-            evidence: evidence(history, change.commit, decisive),
+            evidence: undone_revert(history, change.commit, [old, new])
+                .or_else(|| evidence(history, change.commit, decisive)),
             doubt: doubt(history, new).or_else(|| doubt(history, old)),
         })
+    }
+
+    fn has_reached_default_branch(&self, change: Change) -> bool {
+        let history = &self.history;
+        let head = history.default_branch().and_then(|name| history.branches().get(name));
+        history.is_in_default_branch(change.commit)
+            || head.is_some_and(|head| change.follow(history).at(*head).presence != Presence::Absent)
     }
 
     /// The name under which `where` finds a change.

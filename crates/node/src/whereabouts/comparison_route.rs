@@ -152,7 +152,9 @@ impl Search<'_> {
                 Some(text) => sides.find(text).await?.ok_or(why_unknown(&sides, text)?),
                 None => {
                     let upstream = sides.upstream_of(&from, &sides.all_environments().await?).await?;
-                    upstream.ok_or_else(|| format!("nothing comes before {}: name the other side", from.name))
+                    upstream.ok_or_else(|| {
+                        format!("what comes before {} is no known commit: name the other side", from.name)
+                    })
                 }
             };
             match to {
@@ -179,7 +181,7 @@ fn why_unknown(sides: &Sides<'_>, text: &str) -> Result<String, ApiError> {
             )
         }
         _ if kind == Some(SideKind::Green) || text == "green" => {
-            "no such queue of the repository has a green commit".to_owned()
+            format!("{text} names no queue of the repository that has a green commit")
         }
         (Some(kind), _) => format!("there is no {kind} {name}"),
         (None, None) => format!("there is no environment, tag, branch or commit {name}"),

@@ -24,6 +24,15 @@ pub(crate) fn evidence(history: &History, origin: Vertex, finding: Finding) -> O
     })
 }
 
+/// The revert that the old side of a comparison has, if the new side has the change without having applied it again.
+pub(super) fn undone_revert(history: &History, origin: Vertex, [old, new]: [Finding; 2]) -> Option<Evidence> {
+    let revert = old.cause.filter(|_| old.presence == Presence::Reverted)?;
+    let is_reapplied =
+        history.is_ancestor(revert, new.cause?) || (new.has_original && evidence(history, origin, new).is_some());
+    let message = format!("its revert {} is missing", name(history, revert));
+    evidence(history, origin, old).filter(|_| !is_reapplied).map(|revert| Evidence { message, ..revert })
+}
+
 pub(crate) fn doubt(history: &History, finding: Finding) -> Option<String> {
     finding.doubt.map(|doubt| match doubt {
         Doubt::MayBeReverted(by) => format!("may be reverted by {}", name(history, by)),

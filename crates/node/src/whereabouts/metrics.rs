@@ -10,6 +10,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_store::ledger::{Ledger, LedgerError};
+use tokio::time::Instant;
 
 use super::comparison::Comparer;
 use super::merge_times::Arrivals;
@@ -19,6 +20,9 @@ use crate::metrics::text_format::{escaped, gauge};
 
 /// The most environments of a tenant that get series. Clients choose the names, and may make one for each pull request.
 const ENVIRONMENTS_MAX: usize = 200;
+
+/// A scrape that times out would lose all metrics. What is left out follows in the next ones, as comparisons are cached.
+const MEASURING_MAX: Duration = Duration::from_secs(2);
 
 struct Measured {
     labels: String,
@@ -30,9 +34,10 @@ pub(crate) async fn render(app: &App, text: &mut String) {
     let mut all = Vec::new();
     if let Some(ledger) = &app.ledger {
         let tenants: BTreeSet<_> = app.repositories.all().map(|repository| &repository.settings.tenant).collect();
+        let deadline = Instant::now() + MEASURING_MAX;
         for tenant in tenants {
             // A replica that cannot be read has metrics of its own.
-            all.extend(measure(app, ledger, tenant).await.unwrap_or_default());
+            all.extend(measure(app, ledger, tenant, deadline).await.unwrap_or_default());
         }
     }
     app.requests.merge_times.evict_unused();
@@ -48,7 +53,12 @@ pub(crate) async fn render(app: &App, text: &mut String) {
     }
 }
 
-async fn measure(app: &App, ledger: &Consensus, tenant: &TenantId) -> Result<Vec<Measured>, LedgerError> {
+async fn measure(
+    app: &App,
+    ledger: &Consensus,
+    tenant: &TenantId,
+    deadline: Instant,
+) -> Result<Vec<Measured>, LedgerError> {
     let environments = app.environments(ledger, tenant)?;
     let mut unmeasured = environments.in_order().await?;
     unmeasured.truncate(ENVIRONMENTS_MAX);
@@ -60,6 +70,9 @@ async fn measure(app: &App, ledger: &Consensus, tenant: &TenantId) -> Result<Vec
         let own: Vec<Environment> = unmeasured.extract_if(.., |one| sides.of_environment(one).is_some()).collect();
         let all: Vec<Side> = own.iter().filter_map(|one| sides.of_environment(one)).collect();
         for (environment, side) in own.iter().zip(&all) {
+            if Instant::now() > deadline {
+                return Ok(measured);
+            }
             measured.push(Measured {
                 labels: format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name)),
                 lead_time: lead_time(app, ledger.ledger(), &sides, environment).await?,

@@ -81,9 +81,15 @@ impl Sides<'_> {
     /// `all` is the result of [`Sides::all_environments`].
     pub(crate) async fn upstream_of(&self, side: &Side, all: &[Side]) -> Result<Option<Side>, LedgerError> {
         if let Some(place) = all.iter().position(|one| (one.kind, &one.name) == (side.kind, &side.name)) {
-            let configured = self.environments.configured_before(&side.name)?;
-            let named = configured.iter().find_map(|name| all.iter().find(|one| one.name == name.as_str()));
-            if let Some(before) = named.or(all[..place].last()) {
+            for name in self.environments.configured_before(&side.name)? {
+                // Nothing else may stand in for it if it runs something unknown.
+                if let Some(before) = self.environments.get(&name)?
+                    && !self.environments.is_hidden(&before)?
+                {
+                    return Ok(self.of_environment(&before));
+                }
+            }
+            if let Some(before) = all[..place].last() {
                 return Ok(Some(before.clone()));
             }
             if let Some(commit) = self.green(None).await? {

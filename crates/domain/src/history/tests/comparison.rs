@@ -70,3 +70,17 @@ fn a_rebased_pull_request_has_its_reported_number_and_can_be_reverted_by_it() {
     assert_eq!(compare(&repository, &[(7, rebased)], 0, rebased), ["Arrives #7 Ignore accents"]);
     assert_eq!(compare(&repository, &[(7, rebased)], rebased, revert), ["Reverted #7 Ignore accents"]);
 }
+
+#[test]
+fn a_hotfix_is_among_the_latest_changes_where_it_was_picked_and_a_reverted_change_where_it_was_merged() {
+    let mut repository = Repository::new();
+    repository.branch("release", 0);
+    let hotfix = repository.commit("release", "Hotfix");
+    let old = repository.commit("main", "Old");
+    repository.pick("main", hotfix);
+    repository.commit("main", "New");
+    let head = repository.revert("main", old);
+    let history = &repository.history();
+    let latest = Changes { history, reports: &Reported(&[]) }.latest(vertex(history, head), 4);
+    assert_eq!(Vec::from_iter(latest.iter().map(|one| history.summary(one.commit))), ["New", "Hotfix", "Old"]);
+}

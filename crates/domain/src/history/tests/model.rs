@@ -280,7 +280,7 @@ proptest! {
             let parts = history.trace(change.commit, change.number).parts;
             parts.into_iter().all(|part| changes.behind(vec![part]) == BTreeSet::from([*change]))
         };
-        let reaches = Vec::from_iter(all.iter().map(|change| (*change, changes.follow(*change))));
+        let reaches = Vec::from_iter(all.iter().map(|change| (*change, change.follow(history))));
         let from = from % commits.len();
         for to in 0..commits.len() {
             let has = |reach, side| finding(history, reach, side).presence == Presence::Present;

@@ -1,7 +1,7 @@
 //! The changes between two commits: as a page, and as parts of the page of an environment.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{ComparedChange, Comparison, ComparisonSide, LeaveReason, SideKind, StepState};
+use plimsoll_wire::http::v1::{ComparedChange, Comparison, ComparisonSide, SideKind, StepState};
 
 use super::{steps, whereabouts};
 use crate::console::api::Read;
@@ -86,14 +86,9 @@ pub(super) fn rest(Comparison { repository, from, to, arrives, leaves, next, .. 
 }
 
 fn fact(change: &ComparedChange) -> Markup {
-    let remark = match change.reason() {
-        Some(LeaveReason::Missing) if change.on_default_branch => Some("missing"),
-        Some(LeaveReason::Missing) => Some("missing: a hotfix that is not merged back"),
-        _ => change.evidence.as_ref().map(|evidence| &*evidence.message),
-    };
     html! {
         (parts::link(&links::whereabouts(&change.of), change.label())) " " bdi { (change.title) }
-        @if let Some(remark) = remark { " " span.soft { (remark) } }
+        @if let Some(cause) = change.cause() { " " span.soft { (cause) } }
         @if let Some(state) = change.validation().filter(|state| *state != StepState::Green) { " " (parts::verdict(steps::badge(state))) }
         @if let Some(doubt) = &change.doubt { " " span.odd { (parts::icon("odd")) " " (doubt) } }
     }

@@ -11,6 +11,7 @@ use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::parts;
+use crate::repositories::followed::without_fetches;
 
 /// Each row costs a comparison.
 const DEPLOYMENT_ROWS: usize = 10;
@@ -35,14 +36,13 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let listed: RolloutEnvironmentList = context.api.get(cards::api_url().with("name", name)).await?;
     let environment = listed.items.first();
     let repository = environment.and_then(|one| one.repository.as_deref());
-    // To ask for an unknown commit would make the node fetch all repositories, for as long as the page is open.
-    let is_linked = environment.is_none_or(|one| one.runs.is_some());
+
     let mut rows = Vec::new();
     for (place, deployment) in items.iter().enumerate().take(DEPLOYMENT_ROWS) {
         let before = items.get(place + 1);
         let compared = match before.and_then(cards::digits).zip(cards::digits(deployment)) {
-            Some((from, to)) if is_linked => compare(context, repository, from, to).await?,
-            _ => None,
+            Some((from, to)) => without_fetches(compare(context, repository, from, to)).await?,
+            None => None,
         };
         rows.push(row(context, deployment, before, compared.as_ref()));
     }

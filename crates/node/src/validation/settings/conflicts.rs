@@ -80,6 +80,9 @@ fn check_webhooks(queues: &[QueueOptions], webhooks: &[WebhookOptions]) -> Resul
         if webhook.queues.is_some() && webhook.events == [DEPLOYED] {
             return Err(format!("webhook {name:?}: queues: must not be set, as deployments belong to no queue"));
         }
+        if webhook.queues.is_some() && webhook.tenant.is_none() && webhook.events.contains(&DEPLOYED) {
+            return Err(format!("webhook {name:?}: tenant: must be set, as `queues` does not limit deployments"));
+        }
         let covered = queues.iter().filter(|queue| webhook.covers(&queue.settings));
         let count = covered.clone().count();
         let covered: BTreeSet<_> = covered.map(|queue| &queue.settings.name).collect();

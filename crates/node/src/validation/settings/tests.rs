@@ -174,6 +174,8 @@ fn a_webhook_has_its_own_name_and_selects_existing_queues() {
         refuses(&file(line), &format!("webhook \"chat\": {}: must ", line.split(' ').next().unwrap()));
     }
     refuses(&file("events = ['deployed']"), "webhook \"chat\": events: must ");
+    let mixed = "queues = ['a']\nevents = ['environment.deployed', 'validation.repository.started']";
+    refuses(&file(mixed), "webhook \"chat\": tenant: must be set");
     refuses(&file("name = ''"), "webhook \"\": name: must ");
     refuses(&(file("") + &webhook("")), "webhook \"chat\": name: must be unique");
 }

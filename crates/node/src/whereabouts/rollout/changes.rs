@@ -19,7 +19,6 @@ use crate::repositories::followed::{Followed, View};
 use crate::whereabouts::comparison::Comparer;
 use crate::whereabouts::evidence::{doubt, evidence};
 use crate::whereabouts::report::stale;
-use crate::whereabouts::reported_merges::with_changes;
 use crate::whereabouts::sides::{Side, Sides};
 
 /// Titles have no index, so a search reads this many changes of each repository.
@@ -56,10 +55,10 @@ pub(crate) async fn list_rollout_changes(
         let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
         let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
         let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
-        let mut latest = with_changes(ledger, repository, history, |changes| changes.latest(trunk.head, depth))?;
+        let mut latest = comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await?;
         latest.retain(|change| matches(history.summary(change.commit)));
         for change in latest.into_iter().take(filter.limit() - items.len()) {
-            let reach = with_changes(ledger, repository, history, |changes| changes.follow(change))?;
+            let reach = change.follow(history);
             items.push(describe(&comparer, &trunk, &linked, change, &reach).await?);
             yield_now().await;
         }

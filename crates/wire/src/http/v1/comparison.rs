@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::states::{Direction, LeaveReason, SideKind, StepState, typed_fields};
+use super::states::{Direction, EvidenceKind, LeaveReason, SideKind, StepState, typed_fields};
 use super::whereabouts::{Evidence, StaleHistory};
 
 /// The changes that one of two commits contains, and the other does not.
@@ -68,13 +68,13 @@ pub struct ComparedChange {
     pub commit: String,
     /// The time of that commit.
     pub at: String,
-    /// Whether the default branch has that commit. A missing change without it is a hotfix that was not merged back.
+    /// Whether the default branch has that commit or a copy. A missing change without it is a hotfix that was not merged back.
     pub on_default_branch: bool,
     /// The state of its validation, as in `GET /where`, if it arrives and a queue has that commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<StepState>)]
     pub validation: Option<String>,
-    /// The backport or the revert that decides.
+    /// The backport or the revert that decides. A change that arrives has a revert here if only the old side has reverted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<Evidence>,
     /// Why this is not certain.
@@ -87,6 +87,23 @@ impl ComparedChange {
     #[must_use]
     pub fn label(&self) -> &str {
         self.pull_request.as_deref().or(self.commit.get(..7)).unwrap_or(&self.commit)
+    }
+
+    /// Whether the new side lacks what the old side has: the change, or its revert.
+    #[must_use]
+    pub fn is_missing(&self) -> bool {
+        let has_revert = self.evidence.as_ref().is_some_and(|evidence| evidence.kind() == EvidenceKind::Revert);
+        self.reason().map_or(has_revert, |reason| reason == LeaveReason::Missing)
+    }
+
+    /// Why it arrives or leaves, for people. `None` for a plain merge.
+    #[must_use]
+    pub fn cause(&self) -> Option<&str> {
+        match self.reason() {
+            Some(LeaveReason::Missing) if self.on_default_branch => Some("missing"),
+            Some(LeaveReason::Missing) => Some("missing: a hotfix that is not merged back"),
+            _ => self.evidence.as_ref().map(|evidence| evidence.message.as_str()).or(self.reason.as_deref()),
+        }
     }
 }
 
