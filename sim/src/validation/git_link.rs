@@ -49,8 +49,9 @@ impl GitLink {
 
 #[async_trait]
 impl Upstream for GitLink {
+    /// All fake repositories have one location, and the same ids. Under that, a node would join the other queue to this repository.
     fn location(&self) -> &str {
-        self.queue.repository.location()
+        super::RELEASED_REPOSITORY
     }
 
     async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
