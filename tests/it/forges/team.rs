@@ -137,6 +137,7 @@ impl Team {
     }
 
     #[track_caller]
+    #[expect(clippy::print_stdout, reason = "a test that fails shows what was known instead")]
     pub(super) fn until_known(&self, name: &str, expected: &[&str]) {
         let mut last = None;
         until(&format!("{name} has {expected:?}"), || {
