@@ -46,7 +46,7 @@ const FOUND: [(&str, &[&str], &str); 37] = [
     ("red-rebuilt", &["validation", "--seed", "8"], "green"),
     ("build-started-twice", &["validation", "--seed", "1"], "green"),
     ("backlog-in-memory", &["where", "--seed", "1"], "reported"),
-    ("backlog-loses-time", &["where", "--seed", "1"], "reported"),
+    ("backlog-loses-time", &["where", "--seed", "4"], "reported"),
 ];
 
 #[test]
