@@ -122,19 +122,20 @@ proptest! {
         steps in prop::collection::vec((0..2_usize, prop::option::weighted(0.9, 0..=5_u64)), 0..20),
     ) {
         let (mut ledger, mut histories) = (Ledger::new(), [Vec::new(), Vec::new()]);
+        let mut has_timeline = [false; 2];
         for (environment, package) in steps {
             let to = ["eu", "us"][environment];
             if let Some(package) = package {
                 ledger.deploy(to, package).unwrap();
                 histories[environment].insert(0, package);
             } else {
-                drop(ledger.delete(to));
+                has_timeline[environment] |= ledger.delete(to).is_ok();
                 histories[environment].clear();
             }
         }
         for number in 1..=5 {
             // No more than two other packages have run since, not counting one that runs now.
-            let is_retained = histories.iter().any(|history| {
+            let is_retained = |takes_back: bool| histories.iter().zip(has_timeline).any(|(history, has_timeline)| {
                 let Some(age) = history.iter().position(|package| *package == number) else { return false };
                 let kept_at = |moment: usize| {
                     let mut later: Vec<_> = history[moment..age].iter().filter(|package| **package != 0).collect();
@@ -142,9 +143,11 @@ proptest! {
                     later.dedup();
                     later.len() < 2 + usize::from(history[moment] != 0)
                 };
-                (0..age).all(kept_at)
+                if has_timeline && takes_back { kept_at(0) } else { (0..age).all(kept_at) }
             });
-            prop_assert_eq!(ledger.expire(number).err(), is_retained.then_some(Refusal::NotDue), "{}", number);
+            // With a timeline, a repeat takes back a package that was released, if it is one of the latest again.
+            let allowed = [false, true].map(|takes_back| is_retained(takes_back).then_some(Refusal::NotDue));
+            prop_assert!(allowed.contains(&ledger.expire(number).err()), "{}", number);
         }
     }
 }
