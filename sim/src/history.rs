@@ -2,6 +2,7 @@
 
 pub mod ledger;
 pub mod packages;
+pub(crate) mod projects;
 pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};

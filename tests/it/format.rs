@@ -5,6 +5,7 @@
 //! with more refs and more history than its head holds, and one that was retired; `answers.json` is what it answered. Each file
 //! stands without the zeroes it ends in; `lengths` tells how long it was, and names empty folders with a dash. `ledger-1-<engine>` is the
 //! first format of the ledger, as a node alone wrote it: directives of both lengths, one of them retired, and pull requests in each state.
+//! `queues-1-fjall` was written by `57c3043`: a queue with a skipped, a green, a flaky and a red commit.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -13,6 +14,7 @@ use std::process::Command;
 
 use plimsoll_tests::machine::command;
 use plimsoll_tests::node::{Node, Start, binary};
+use plimsoll_tests::trunk::{QUEUE, Trunk};
 use plimsoll_tests::{root, trace};
 use serde_json::Value;
 
@@ -139,6 +141,20 @@ fn the_first_ledger_under_fjall_is_intact_and_writable() {
 #[test]
 fn the_first_ledger_under_redb_is_intact_and_writable() {
     the_first_ledger_is_whole_and_goes_on("redb");
+}
+
+#[test]
+fn the_first_queues_answer_as_they_did_and_for_any_project() {
+    let (name, mut trunk) = ("queues-1-fjall", Trunk::empty());
+    lay_out(name, &trunk.path("node-0"));
+    trunk.serve(1, &trunk.queue_table("main", "runner = 'fake'\npoll_s = 0"));
+    let answers = fs::read(golden(name).join("answers.json")).unwrap();
+    let answers: BTreeMap<String, Value> = serde_json::from_slice(&answers).unwrap();
+    for (path, answer) in &answers {
+        assert_eq!(trunk.node().get(path).json(), *answer, "{path}");
+    }
+    assert_eq!(trunk.get("?project=checkout").json()["last_green"], answers[QUEUE]["last_green"]);
+    assert_eq!(trunk.node().get("/cluster/ledger/verification").json()["is_sound"], true);
 }
 
 /// Damage is told, or read past where the data does not need what is damaged, and never a panic: every file of a

@@ -79,13 +79,17 @@ fn a_head_is_ingested_and_stays_green_after_a_restart() {
         let (node, address) = start(folder, log);
         assert!(call(&address, TOKEN, "Ping", &["x"]).unwrap().starts_with(&message(&["echo: x", "stovepipe"])));
         assert_eq!(call(&address, READ_TOKEN, "Ingest", &[QUEUE]), Err(7), "PERMISSION_DENIED");
-        until("the head is ingested", || call(&address, TOKEN, "Ingest", &[QUEUE]) == Ok(message(&[id])));
+        until("the head is ingested", || {
+            call(&address, TOKEN, "Ingest", &[QUEUE]).is_ok_and(|response| response.starts_with(&message(&[id])))
+        });
         until("the head is green", || {
             call(&address, READ_TOKEN, "NearestGreenCommitThatIncludes", &[QUEUE, &head]) == Ok(message(&[&head, id]))
         });
         let summary = message(&[id, QUEUE, &head]);
         for (method, fields) in [
             ("List", &[QUEUE][..]),
+            ("GetProjectStatusByID", &[QUEUE, id, "cart"]),
+            ("GetProjectStatusByURI", &[QUEUE, &head, "cart"]),
             ("GetRequestHistoryByID", &[QUEUE, id]),
             ("GetRequestHistoryByURI", &[QUEUE, &head]),
         ] {

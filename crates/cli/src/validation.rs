@@ -2,6 +2,7 @@
 
 mod arguments;
 mod log;
+mod results;
 mod status;
 mod wait;
 mod worker;
@@ -10,24 +11,25 @@ use plimsoll_client::wire::http::v1::{Colour, CommitState, PostIngest, PutQueue,
 use plimsoll_client::{Client, Consistency, PageQuery};
 
 pub(crate) use self::arguments::ValidationCommand;
-use self::arguments::{QueueArgument, ReportArguments};
+use self::arguments::{ProjectArgument, QueueArgument, ReportArguments};
 use crate::checkout;
 use crate::failure::Failure;
-use crate::printer::{Lines, Printer, shell_word};
+use crate::printer::{Lines, Notices, Printer, shell_word};
 
 /// How many queues an error message names.
 const SUGGESTIONS_MAX: u32 = 10;
 
 pub(crate) async fn run(client: &Client, command: &ValidationCommand, printer: &mut Printer) -> Result<(), Failure> {
     match command {
-        ValidationCommand::Status { queue: Some(queue), consistency } => {
-            status::queue(client, queue, (*consistency).into(), printer).await
-        }
-        ValidationCommand::Status { queue: None, consistency } => {
+        ValidationCommand::Status { queue: None, project: ProjectArgument { project: None }, consistency } => {
             status::all_queues(client, (*consistency).into(), printer).await
         }
-        ValidationCommand::Why { queue, commit, consistency } => {
-            why(client, &queue.resolve(client).await?, commit.as_deref(), (*consistency).into(), printer).await
+        ValidationCommand::Status { queue, project, consistency } => {
+            let queue = QueueArgument { queue: queue.clone() }.resolve(client).await?;
+            status::queue(client, &queue, project.project.as_deref(), (*consistency).into(), printer).await
+        }
+        ValidationCommand::Why { queue, commit, project, consistency } => {
+            why(client, &queue.resolve(client).await?, project, commit.as_deref(), (*consistency).into(), printer).await
         }
         ValidationCommand::Requests { queue, pages, consistency } => {
             status::requests(client, &queue.resolve(client).await?, pages, (*consistency).into(), printer).await
@@ -65,17 +67,40 @@ impl QueueArgument {
     }
 }
 
+impl ProjectArgument {
+    async fn why(
+        &self,
+        client: &Client,
+        queue: &str,
+        commit: Option<&str>,
+        consistency: Consistency,
+    ) -> Result<ValidationWhy, plimsoll_client::Error> {
+        match &self.project {
+            Some(project) => client.project_why(queue, project, commit, consistency).await,
+            None => client.validation_why(queue, commit, consistency).await,
+        }
+    }
+}
+
+fn warn(notices: &Notices, warning: Option<&str>) {
+    if let Some(warning) = warning {
+        notices.remark(format!("warning: {warning}"));
+    }
+}
+
 const NO_QUEUES: &str = "this tenant has no queues: add [[validation.queues]] to the configuration file of the nodes";
 
 async fn why(
     client: &Client,
     queue: &str,
+    project: &ProjectArgument,
     commit: Option<&str>,
     consistency: Consistency,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let why = client.validation_why(queue, commit, consistency).await;
+    let why = project.why(client, queue, commit, consistency).await;
     let why = why.map_err(Failure::request(format!("explain {} of {queue:?}", commit.unwrap_or("the head"))))?;
+    warn(&printer.notices(), why.warning.as_deref());
     printer.answer(&why, || std::iter::once(why.message.clone()).chain(log_hint(queue, &why)).collect::<Lines>())
 }
 
@@ -86,7 +111,7 @@ fn log_hint(queue: &str, why: &ValidationWhy) -> Option<String> {
 }
 
 async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let ReportArguments { words, commit, link, at } = arguments;
+    let ReportArguments { words, commit, link, at, results } = arguments;
     let (queue, colour) = match words.split_last().map(|(last, before)| (before, Colour::of(last))) {
         Some((queue @ ([] | [_]), colour @ (Colour::Green | Colour::Red))) => {
             (QueueArgument { queue: queue.first().cloned() }, colour)
@@ -99,11 +124,22 @@ async fn report(client: &Client, arguments: &ReportArguments, printer: &mut Prin
     // An unset variable must not cost the verdict.
     report.link = link.clone().filter(|link| !link.is_empty());
     report.finished_at.clone_from(at);
-    let why = client.report_verdict(&queue, &report).await;
+    let send = async |results| {
+        let mut report = report.clone();
+        report.results = results;
+        client.report_verdict(&queue, &report).await
+    };
+    let why = match results.as_ref().filter(|file| !file.is_empty()) {
+        Some(file) => results::send(&results::read(file.as_ref()), async |results| send(Some(results)).await).await,
+        None => send(None).await,
+    };
     let why = why.map_err(Failure::request(format!("report {commit} to {queue:?}")))?;
     if (why.reason() == CommitState::Green) != (colour == Colour::Green) {
         printer.remark("This report does not count, as the commit has a newer result.");
     }
+    let unreadable = why.request.as_ref().and_then(|request| request.results.as_ref()?.error.as_ref());
+    let warning = unreadable.map(|cause| format!("the results give no verdicts: {cause}"));
+    warn(&printer.notices(), why.warning.as_deref().or(warning.as_deref()));
     printer.answer(&why, || why.message.as_str())
 }
 

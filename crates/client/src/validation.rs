@@ -3,6 +3,7 @@
 //! All of it is in the ledger, so each request can go to any node. A commit is named by its id, by 7 or more of its first digits, or by a
 //! URI that ends in the id.
 
+mod projects;
 mod worker;
 
 use std::time::Duration;
@@ -162,12 +163,16 @@ impl Client {
         commit: Option<&str>,
         consistency: Consistency,
     ) -> Result<ValidationWhy, Error> {
-        let mut path = queue_path(queue)? + "/why";
-        if let Some(commit) = commit {
-            push_query(&mut path, "commit", commit);
-        }
-        self.read(path, consistency).await
+        self.read(why_path(queue, commit)?, consistency).await
     }
+}
+
+fn why_path(queue: &str, commit: Option<&str>) -> Result<String, Error> {
+    let mut path = queue_path(queue)? + "/why";
+    if let Some(commit) = commit {
+        push_query(&mut path, "commit", commit);
+    }
+    Ok(path)
 }
 
 fn queue_path(queue: &str) -> Result<String, Error> {

@@ -116,6 +116,8 @@ bugs! {
     BacklogInMemory = "backlog-in-memory",
     /// Such a report counts from when it reaches the ledger. Breaks *reported*.
     BacklogLosesTime = "backlog-loses-time",
+    /// A project that the results of a red build leave out counts as green. Breaks *green*.
+    LeftOutIsGreen = "left-out-is-green",
 }
 
 impl fmt::Display for Bug {

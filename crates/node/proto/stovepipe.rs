@@ -19,11 +19,40 @@ pub struct PingResponse {
     #[prost(string, tag = "4")]
     pub hostname: ::prost::alloc::string::String,
 }
+/// A configured queue is always enabled, also while it is paused.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QueueEnablementStatus {
+    #[prost(int64, tag = "1")]
+    pub version: i64,
+    #[prost(enumeration = "QueueEnablement", tag = "2")]
+    pub state: i32,
+    /// The oldest commit that the queue keeps; empty until the branch was read.
+    #[prost(string, tag = "3")]
+    pub effective_from_commit_uri: ::prost::alloc::string::String,
+    /// When its first request was accepted; 0 before that.
+    #[prost(int64, tag = "4")]
+    pub changed_at_ms: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetQueueStatusRequest {
+    #[prost(string, tag = "1")]
+    pub queue: ::prost::alloc::string::String,
+    /// A commit of the branch, or empty.
+    #[prost(string, tag = "2")]
+    pub change_uri: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetQueueStatusResponse {
+    #[prost(string, tag = "1")]
+    pub queue: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub enablement: ::core::option::Option<QueueEnablementStatus>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct IngestRequest {
     #[prost(string, tag = "1")]
     pub queue: ::prost::alloc::string::String,
-    /// Not supported: leave it out.
+    /// `QUEUE_ENABLEMENT_DISABLED` is not supported.
     #[prost(enumeration = "QueueEnablement", tag = "2")]
     pub enablement: i32,
     /// Asks for a full build, also of a commit that has failed.
@@ -35,6 +64,8 @@ pub struct IngestResponse {
     /// `request/<queue>/<number>`
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub enablement: ::core::option::Option<QueueEnablementStatus>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetRequestHistoryByIdRequest {
@@ -96,14 +127,14 @@ pub mod history_event {
         /// The state that the request has entered.
         #[prost(string, tag = "3")]
         RequestState(::prost::alloc::string::String),
-        /// `build_triggered`, `build_finished` or `validation_fact_recorded`.
+        /// `build_triggered`, `build_finished`, `validation_fact_recorded` or `project_facts_recorded`.
         #[prost(string, tag = "4")]
         Event(::prost::alloc::string::String),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryEventData {
-    #[prost(oneof = "history_event_data::Payload", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "history_event_data::Payload", tags = "1, 2, 3, 4, 5")]
     pub payload: ::core::option::Option<history_event_data::Payload>,
 }
 /// Nested message and enum types in `HistoryEventData`.
@@ -118,6 +149,8 @@ pub mod history_event_data {
         BuildFinished(super::HistoryBuildData),
         #[prost(message, tag = "4")]
         ValidationFactRecorded(super::HistoryValidationFactData),
+        #[prost(message, tag = "5")]
+        ProjectFactsRecorded(super::HistoryProjectFactsData),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -137,6 +170,13 @@ pub struct HistoryValidationFactData {
     /// 0 is green, and 1 is fully broken.
     #[prost(double, tag = "1")]
     pub fact_degree: f64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HistoryProjectFactsData {
+    #[prost(uint64, tag = "1")]
+    pub project_fact_count: u64,
+    #[prost(uint64, tag = "2")]
+    pub broken_project_fact_count: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RequestSummary {
@@ -160,10 +200,10 @@ pub struct RequestSummary {
     /// Empty until the request is finished.
     #[prost(string, tag = "8")]
     pub outcome_reason: ::prost::alloc::string::String,
-    /// Always 0.
+    /// How many projects its results list.
     #[prost(int32, tag = "9")]
     pub project_count: i32,
-    /// Always 0.
+    /// How many of those are broken.
     #[prost(int32, tag = "10")]
     pub broken_project_count: i32,
 }
@@ -197,7 +237,7 @@ pub struct NearestGreenCommitThatIncludesRequest {
     /// A full commit id, or a URI that ends in `/<commit id>`.
     #[prost(string, tag = "2")]
     pub desired_commit_uri: ::prost::alloc::string::String,
-    /// Not supported: leave it out.
+    /// Empty for the whole repository.
     #[prost(string, tag = "3")]
     pub project: ::prost::alloc::string::String,
 }
@@ -208,6 +248,99 @@ pub struct NearestGreenCommitThatIncludesResponse {
     pub closest_containing_commit_uri: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub request_id: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetProjectStatusByIdRequest {
+    #[prost(string, tag = "1")]
+    pub queue: ::prost::alloc::string::String,
+    /// `request/<queue>/<number>`, or only the number.
+    #[prost(string, tag = "2")]
+    pub request_id: ::prost::alloc::string::String,
+    /// Without any, all projects are returned, by name.
+    #[prost(string, repeated, tag = "3")]
+    pub projects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// 1 to 200; 0 means 50.
+    #[prost(int32, tag = "4")]
+    pub page_size: i32,
+    /// The `next_page_token` of a call with the same request and projects.
+    #[prost(string, tag = "5")]
+    pub page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetProjectStatusByUriRequest {
+    #[prost(string, tag = "1")]
+    pub queue: ::prost::alloc::string::String,
+    /// A full commit id, or a URI that ends in `/<commit id>`.
+    #[prost(string, tag = "2")]
+    pub change_uri: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "3")]
+    pub projects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(int32, tag = "4")]
+    pub page_size: i32,
+    #[prost(string, tag = "5")]
+    pub page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ProjectValidation {
+    #[prost(string, tag = "1")]
+    pub project: ::prost::alloc::string::String,
+    /// 0 is green, and 1 is fully broken.
+    #[prost(double, optional, tag = "2")]
+    pub breakage_degree: ::core::option::Option<f64>,
+    /// Always empty.
+    #[prost(string, tag = "3")]
+    pub project_type: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetProjectStatusByIdResponse {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub queue: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub change_uri: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub base_uri: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub request_state: ::prost::alloc::string::String,
+    /// Absent without a verdict.
+    #[prost(double, optional, tag = "6")]
+    pub repository_breakage_degree: ::core::option::Option<f64>,
+    /// Whether the repository is green, or the results of its build were read.
+    #[prost(bool, tag = "7")]
+    pub project_results_complete: bool,
+    /// Projects without a verdict are left out.
+    #[prost(message, repeated, tag = "8")]
+    pub projects: ::prost::alloc::vec::Vec<ProjectValidation>,
+    /// Empty on the last page.
+    #[prost(string, tag = "9")]
+    pub next_page_token: ::prost::alloc::string::String,
+    #[prost(int64, tag = "10")]
+    pub updated_at_ms: i64,
+}
+/// The fields are those of `GetProjectStatusByIDResponse`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetProjectStatusByUriResponse {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub queue: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub change_uri: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub base_uri: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub request_state: ::prost::alloc::string::String,
+    #[prost(double, optional, tag = "6")]
+    pub repository_breakage_degree: ::core::option::Option<f64>,
+    #[prost(bool, tag = "7")]
+    pub project_results_complete: bool,
+    #[prost(message, repeated, tag = "8")]
+    pub projects: ::prost::alloc::vec::Vec<ProjectValidation>,
+    #[prost(string, tag = "9")]
+    pub next_page_token: ::prost::alloc::string::String,
+    #[prost(int64, tag = "10")]
+    pub updated_at_ms: i64,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -482,6 +615,96 @@ pub mod stovepipe_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Returns the verdicts of a request for its projects.
+        pub async fn get_project_status_by_id(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetProjectStatusByIdRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetProjectStatusByIdResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/uber.submitqueue.stovepipe.Stovepipe/GetProjectStatusByID",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "uber.submitqueue.stovepipe.Stovepipe",
+                        "GetProjectStatusByID",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// The same for the latest request for a commit.
+        pub async fn get_project_status_by_uri(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetProjectStatusByUriRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetProjectStatusByUriResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/uber.submitqueue.stovepipe.Stovepipe/GetProjectStatusByURI",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "uber.submitqueue.stovepipe.Stovepipe",
+                        "GetProjectStatusByURI",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Tells whether validation applies to a queue, or to one of its commits.
+        pub async fn get_queue_status(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetQueueStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetQueueStatusResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/uber.submitqueue.stovepipe.Stovepipe/GetQueueStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "uber.submitqueue.stovepipe.Stovepipe",
+                        "GetQueueStatus",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -536,6 +759,30 @@ pub mod stovepipe_server {
             request: tonic::Request<super::NearestGreenCommitThatIncludesRequest>,
         ) -> std::result::Result<
             tonic::Response<super::NearestGreenCommitThatIncludesResponse>,
+            tonic::Status,
+        >;
+        /// Returns the verdicts of a request for its projects.
+        async fn get_project_status_by_id(
+            &self,
+            request: tonic::Request<super::GetProjectStatusByIdRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetProjectStatusByIdResponse>,
+            tonic::Status,
+        >;
+        /// The same for the latest request for a commit.
+        async fn get_project_status_by_uri(
+            &self,
+            request: tonic::Request<super::GetProjectStatusByUriRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetProjectStatusByUriResponse>,
+            tonic::Status,
+        >;
+        /// Tells whether validation applies to a queue, or to one of its commits.
+        async fn get_queue_status(
+            &self,
+            request: tonic::Request<super::GetQueueStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetQueueStatusResponse>,
             tonic::Status,
         >;
     }
@@ -877,6 +1124,143 @@ pub mod stovepipe_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = NearestGreenCommitThatIncludesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/uber.submitqueue.stovepipe.Stovepipe/GetProjectStatusByID" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetProjectStatusByIDSvc<T: Stovepipe>(pub Arc<T>);
+                    impl<
+                        T: Stovepipe,
+                    > tonic::server::UnaryService<super::GetProjectStatusByIdRequest>
+                    for GetProjectStatusByIDSvc<T> {
+                        type Response = super::GetProjectStatusByIdResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetProjectStatusByIdRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Stovepipe>::get_project_status_by_id(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetProjectStatusByIDSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/uber.submitqueue.stovepipe.Stovepipe/GetProjectStatusByURI" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetProjectStatusByURISvc<T: Stovepipe>(pub Arc<T>);
+                    impl<
+                        T: Stovepipe,
+                    > tonic::server::UnaryService<super::GetProjectStatusByUriRequest>
+                    for GetProjectStatusByURISvc<T> {
+                        type Response = super::GetProjectStatusByUriResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetProjectStatusByUriRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Stovepipe>::get_project_status_by_uri(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetProjectStatusByURISvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/uber.submitqueue.stovepipe.Stovepipe/GetQueueStatus" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetQueueStatusSvc<T: Stovepipe>(pub Arc<T>);
+                    impl<
+                        T: Stovepipe,
+                    > tonic::server::UnaryService<super::GetQueueStatusRequest>
+                    for GetQueueStatusSvc<T> {
+                        type Response = super::GetQueueStatusResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetQueueStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Stovepipe>::get_queue_status(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetQueueStatusSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

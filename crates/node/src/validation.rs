@@ -7,6 +7,8 @@
 //!   `real_setup` makes all of them from the configured `options`, and a simulation brings its own.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
+//! - `results` records what a build says about projects. `verdicts` reads a queue for its repository or for one project, and
+//!   `project_list` the projects of one request.
 //! - `routes` is the HTTP API, and `stovepipe` the gRPC API. `settings` reads the table of the configuration file.
 //! - `leader`: polling, deadlines, builds at CI systems, promotion.
 //! - `runner` is the interface to a CI system, and `runners` has its implementations.
@@ -18,16 +20,19 @@ pub(crate) mod logs;
 pub(crate) mod metrics;
 mod node_setup;
 pub(crate) mod options;
+mod project_list;
 pub(crate) mod queue_handle;
 pub(crate) mod queue_in_path;
 pub(crate) mod queues;
 mod real_setup;
+mod results;
 pub(crate) mod routes;
 mod runner;
 pub(crate) mod runners;
 pub(crate) mod settings;
 mod setup;
 pub(crate) mod stovepipe;
+pub(crate) mod verdicts;
 pub(crate) mod views;
 pub(crate) mod worker_protocol;
 

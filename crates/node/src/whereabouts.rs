@@ -85,8 +85,8 @@ async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts
     };
     origin::add_steps(lookup, &change, &mut report).await?;
     let trails = Trail::all_of(lookup, &change).await?;
-    landing::add_steps(lookup, &change, &trails, &mut report).await?;
-    delivery::add_steps(lookup, &change, &trails, &mut report).await?;
+    let landings = landing::add_steps(lookup, &change, &trails, &mut report).await?;
+    delivery::add_steps(lookup, &change, &trails, &landings, &mut report).await?;
     report.stale_history =
         trails.iter().map(|trail| &**trail.repository).chain(change.followed(lookup)).find_map(stale);
     let (name, url) = change.pull_request.map_or((None, None), |id| (id.name, id.url));

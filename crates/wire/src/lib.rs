@@ -11,6 +11,7 @@
 //! - [`peer`]: frames between nodes.
 //! - [`problem`]: problem documents (RFC 9457), the one form of every error of the HTTP API.
 //! - [`record`]: values a store keeps on its disk.
+//! - [`results_file`]: what a build reports about the projects of a monorepo.
 
 pub mod backup;
 pub mod canonical;
@@ -21,3 +22,4 @@ pub mod peer;
 #[deny(missing_docs)]
 pub mod problem;
 pub mod record;
+pub mod results_file;

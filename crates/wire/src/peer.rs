@@ -16,6 +16,7 @@
 //! | 10 | the commands and events of environments, and of the commits that merge pull requests |
 //! | 11 | the event that begins an epoch |
 //! | 12 | reports from outside: deployments with a time, and the results of checks |
+//! | 13 | the results of builds for the projects of a monorepo |
 
 pub mod blobs;
 pub mod ledger;
@@ -29,7 +30,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 12;
+pub const NEWEST: u16 = 13;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -57,6 +58,9 @@ pub const HAS_EPOCHS: u16 = 11;
 
 /// From this version on nodes know deployments with a time, and the results of checks.
 pub const HAS_REPORTS: u16 = 12;
+
+/// From this version on nodes know the results of builds for projects.
+pub const HAS_PROJECTS: u16 = 13;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use plimsoll_domain::ledger::validation::AttemptOutcome;
 use plimsoll_wire::http::v1::{ValidationCommit, ValidationQueue, ValidationRequest};
 
+use super::projects::RealResults;
+
 /// Commits are object ids, and times count from the start of the run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueHistory {
@@ -42,7 +44,8 @@ impl QueueHistory {
     /// Records the start of a build, and returns its index.
     pub(crate) fn start_build(&mut self, mark: String, commit: String, started_at: Duration) -> usize {
         tracing::info!(queue = self.name, mark, commit, "a build starts");
-        self.builds.push(RealBuild { mark, commit, started_at, ..RealBuild::default() });
+        let results = RealResults::of(&mark, self.parents.get(&commit));
+        self.builds.push(RealBuild { results, mark, commit, started_at, ..RealBuild::default() });
         self.builds.len() - 1
     }
 
@@ -72,6 +75,9 @@ pub(crate) struct RealBuild {
     pub(crate) is_acknowledged: bool,
     /// Whether it was still running at its deadline.
     pub(crate) is_overdue: bool,
+    pub(crate) results: RealResults,
+    /// When a node has acknowledged the results of its worker.
+    pub(crate) results_acknowledged_at: Option<Duration>,
 }
 
 impl RealBuild {
@@ -100,11 +106,15 @@ pub(crate) struct QueueRead {
 #[derive(Debug, Clone)]
 pub(crate) struct QueueCopy {
     pub(crate) node: u8,
+    /// It has all that was acknowledged before this time.
+    pub(crate) read_at: Duration,
     pub(crate) queue: ValidationQueue,
     /// By number.
     pub(crate) requests: BTreeMap<u64, ValidationRequest>,
     /// Newest first.
     pub(crate) commits: Vec<ValidationCommit>,
+    /// For each project, its last green commit and the line with its degrees.
+    pub(crate) projects: BTreeMap<&'static str, (Option<String>, Vec<ValidationCommit>)>,
 }
 
 impl QueueCopy {

@@ -3,6 +3,8 @@
 //! The verdicts of the ledger are compared with the builds that really ran. Last green and the promoted ref are then compared with
 //! these verdicts, and with the real branch.
 
+mod projects;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -22,6 +24,7 @@ pub(crate) fn broken(run: &Run, history: &QueueHistory) -> Vec<String> {
     if let Some(copy) = history.copies.first().filter(|_| !run.is_ledger_recovered) {
         let checks = [false_verdicts, lost_reports, wrong_ingests, needless_requests, exceeded_slots, wrong_promotions];
         broken.extend(checks.iter().flat_map(|check| check(history, copy)));
+        broken.extend(projects::lost_results(history, copy));
         broken.extend(history.reads.iter().filter_map(|read| wrong_read(history, copy, read)));
     }
     broken.append(&mut unsettled(history));
@@ -30,7 +33,9 @@ pub(crate) fn broken(run: &Run, history: &QueueHistory) -> Vec<String> {
 
 /// What is missing from the state that a queue has to reach after the last fault.
 pub(crate) fn unsettled(history: &QueueHistory) -> Vec<String> {
-    let Some(copy @ QueueCopy { node, queue, requests, commits }) = history.copies.first() else { return Vec::new() };
+    let Some(copy @ QueueCopy { node, queue, requests, commits, .. }) = history.copies.first() else {
+        return Vec::new();
+    };
     let differs = |other: &&QueueCopy| (&other.queue, &other.requests, &other.commits) != (queue, requests, commits);
     let mut missing: Vec<String> =
         history.copies.iter().filter(differs).map(|other| format!("n{} and n{node} disagree", other.node)).collect();
@@ -48,6 +53,7 @@ pub(crate) fn unsettled(history: &QueueHistory) -> Vec<String> {
             missing.push(format!("{:.7} does not have the verdict of its requests", commit.commit));
         }
     }
+    missing.extend(history.copies.iter().flat_map(|copy| projects::wrong_verdicts(history, copy)));
     let newest = history.line(history.head()).find(|commit| copy.requests_for(commit).any(has_succeeded));
     if last_green(queue) != newest {
         missing.push(format!("last green ends at {}, not at {}", short(last_green(queue)), short(newest)));

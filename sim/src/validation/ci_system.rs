@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, Label, Run};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::validation::{Build, FakeRunner, RunStatus, Runner, RunnerError};
+use plimsoll_wire::http::v1::BuildResults;
 
 use super::queue::SimulatedQueue;
 use crate::workload::now;
@@ -136,6 +137,10 @@ impl Runner for CiSystem {
 
     async fn log(&self, build: &Build, _: &Run) -> Result<String, RunnerError> {
         self.serve(async { Ok(format!("the output of {}", build.mark)) }).await
+    }
+
+    async fn results(&self, _: &Build, run: &Run) -> Result<Option<BuildResults>, RunnerError> {
+        Ok(Some(self.queue.history().builds[index_of(run)].results.file()))
     }
 }
 

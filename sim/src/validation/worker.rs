@@ -30,7 +30,11 @@ pub(super) async fn run(queue: &SimulatedQueue, number: u32) {
         let build = queue.history().start_build(mark, assignment.head.clone(), now());
         let lease = Lease { queue, secret, assignment, build };
         if let Some(outcome) = lease.work().await {
+            if !queue.history().builds[build].results.is_late {
+                lease.send_results().await;
+            }
             lease.finish(outcome).await;
+            lease.send_results().await;
         }
     }
 }
@@ -128,6 +132,13 @@ impl Lease<'_> {
                 _ => {}
             }
             sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn send_results(&self) {
+        let body = json!({"lease": self.secret, "results": self.queue.history().builds[self.build].results.file()});
+        if self.post("results", &body, self.queue.limits.lease / 3).await.is_some_and(|answer| answer.status == 200) {
+            self.queue.history().builds[self.build].results_acknowledged_at.get_or_insert(now());
         }
     }
 

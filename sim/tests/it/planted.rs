@@ -9,7 +9,7 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 37] = [
+const FOUND: [(&str, &[&str], &str); 38] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
@@ -47,6 +47,7 @@ const FOUND: [(&str, &[&str], &str); 37] = [
     ("build-started-twice", &["validation", "--seed", "1"], "green"),
     ("backlog-in-memory", &["where", "--seed", "1"], "reported"),
     ("backlog-loses-time", &["where", "--seed", "4"], "reported"),
+    ("left-out-is-green", &["validation", "--seed", "1"], "green"),
 ];
 
 #[test]

@@ -1,5 +1,6 @@
 //! `plimsoll validation`, with one node, real git and real builds.
 
+mod monorepo;
 mod project;
 mod worker;
 

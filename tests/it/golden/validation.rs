@@ -2,8 +2,9 @@
 
 use plimsoll_domain::id::LedgerId;
 use plimsoll_domain::ledger::validation::{
-    Action, AttemptEnd, AttemptId, AttemptOutcome, Command, Commit, CommitId, Label, LinePosition, LineUpdate, Mark,
-    Promotion, QueueName, RequestNumber, Run,
+    Action, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Colour, Command, Commit, CommitId, Degree,
+    Label, LinePosition, LineUpdate, Mark, NewResults, ProjectName, ProjectSet, ProjectTurns, Promotion, QueueName,
+    RequestNumber, Run,
 };
 use plimsoll_domain::ledger::{Decision, Digest, Refusal, Row, Sequence, State, decide};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -54,22 +55,59 @@ fn story() -> Vec<(&'static str, Action)> {
 
 #[test]
 fn golden_commands_events_and_rows_of_a_queue() {
+    expect_story("queue", 9, story());
+}
+
+#[test]
+fn golden_commands_events_and_rows_of_projects() {
+    let results = NewResults {
+        build: BuildId::of_attempt(attempt(1).mark),
+        commit: id("b"),
+        degrees: vec![(0, Degree::GREEN), (2, Degree::new(0.5).unwrap())],
+        base: Some(id("a")),
+        error: None,
+    };
+    let report = CheckResult { check: Label::default(), colour: Colour::Red, at: NOW, id: 0, link: None };
+    let (build, error) = (BuildId::of_report(&id("c"), &report), Some(Label::new("the file is empty")));
+    let unreadable = NewResults { build, commit: id("c"), degrees: Vec::new(), base: None, error };
+    let turns =
+        ProjectTurns { request: RequestNumber::new(1), red: ProjectSet::from_iter([2]), green: ProjectSet::default() };
+    let story = vec![
+        ("configured", Action::Configure { slots: 1 }),
+        (
+            "added",
+            Action::AddProjects(["cart", "checkout", "search"].map(|name| ProjectName::parse(name).unwrap()).into()),
+        ),
+        ("results", Action::RecordResults(results)),
+        ("unreadable", Action::RecordResults(unreadable)),
+        ("turned", Action::AnnounceProjects(turns)),
+    ];
+    expect_story("project", 13, story);
+}
+
+fn expect_story(subject: &str, protocol: u16, story: Vec<(&str, Action)>) {
     let (mut state, mut commands) = (State::default(), Vec::new());
-    for (number, (name, action)) in (1..).zip(story()) {
+    for (number, (name, action)) in (1..).zip(story) {
         let command = command(number, Command { queue: QueueName::parse("web/main").unwrap(), action });
         let Ok(Decision::Event(event)) = decide(&state, &command, NOW) else { panic!("{name} has no event") };
         let encoded = encode_event(&RecordedEvent::from(&event));
-        expect_record(&format!("queue-event-{name}"), &event, &encoded, |bytes| {
+        expect_record(&format!("{subject}-event-{name}"), &event, &encoded, |bytes| {
             decode_event(bytes).unwrap().event().unwrap()
         });
         state.fold(&event);
         commands.push(command);
     }
     for (number, row) in (1..).zip(state.rows().filter(|row| matches!(row, Row::Validation(..)))) {
-        expect_record(&format!("queue-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
+        expect_record(&format!("{subject}-row-{number}"), row, &encode_row(row), |bytes| decode_row(bytes).unwrap());
     }
     let question = Question::Commands { ledger: LEDGER, commands };
-    expect_frame(9, "ledger-asks-queue-commands", &question, &encode_question(&question), decode_question);
+    expect_frame(
+        protocol,
+        &format!("ledger-asks-{subject}-commands"),
+        &question,
+        &encode_question(&question),
+        decode_question,
+    );
 }
 
 #[test]

@@ -16,10 +16,13 @@ pub(crate) enum ValidationCommand {
     #[command(after_help = "\
 Examples:
   $ plimsoll validation status
+  $ plimsoll validation status web/main --project checkout
   $ plimsoll --output json validation status web/main | jq -r .last_green.commit")]
     Status {
         /// The queue. Without it, all queues are shown, and JSON output has one queue a line.
         queue: Option<String>,
+        #[command(flatten)]
+        project: ProjectArgument,
         #[command(flatten)]
         consistency: ConsistencyArguments,
     },
@@ -34,6 +37,8 @@ Example:
         /// The id of the commit, or 7 or more of its first digits. The default is the head of the branch.
         #[arg(long)]
         commit: Option<String>,
+        #[command(flatten)]
+        project: ProjectArgument,
         #[command(flatten)]
         consistency: ConsistencyArguments,
     },
@@ -77,7 +82,7 @@ Examples:
         after_help = "\
 Examples:
   $ plimsoll validation report web/main green --commit 4f1c2e9 --link https://ci.acme.example/builds/7
-  $ plimsoll validation report red"
+  $ plimsoll validation report red --results results.json"
     )]
     Report(ReportArguments),
     /// Validate the head of the branch now, without waiting for the poller
@@ -98,7 +103,8 @@ Examples:
     ///
     /// For each attempt, the worker makes a clean checkout and runs the command in it. Exit code 0 is green, and any other is red. The
     /// command gets the variables STOVEPIPE_HEAD_URI, STOVEPIPE_BASE_URI (empty for a full build), STOVEPIPE_QUEUE and STOVEPIPE_METADATA,
-    /// and does not get PLIMSOLL_TOKEN. Its output goes to standard error and to the log of the attempt.
+    /// and does not get PLIMSOLL_TOKEN. Its output goes to standard error and to the log of the attempt. In a monorepo it may write a
+    /// verdict for each project to the file that STOVEPIPE_RESULTS names: see docs/guides/monorepo.md.
     ///
     /// Ctrl-C, SIGTERM and SIGHUP stop the build, and return the attempt to the queue. The API token needs the scope write.
     #[command(after_help = "\
@@ -133,6 +139,13 @@ pub(crate) struct QueueArgument {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct ProjectArgument {
+    /// Go by the verdicts for this project of a monorepo, not by those for the whole repository.
+    #[arg(long)]
+    pub(super) project: Option<String>,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct LogArguments {
     #[command(flatten)]
     pub(super) queue: QueueArgument,
@@ -153,6 +166,8 @@ pub(crate) struct WaitArguments {
     /// The id of the commit, or 7 or more of its first digits.
     #[arg(long, value_name = "COMMIT")]
     pub(super) until_green: String,
+    #[command(flatten)]
+    pub(super) project: ProjectArgument,
     /// How long to wait in all, such as 90, 90s, 30m or 2h: up to 7 days. 0 checks once.
     // It replaces the global option of the same name, so it needs the same type.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_timeout)]
@@ -184,6 +199,11 @@ pub(crate) struct WorkerArguments {
     /// A file with the token for an https URL, as TOKEN or USER:TOKEN.
     #[arg(long, value_name = "FILE")]
     pub(super) git_token_file: Option<PathBuf>,
+    /// A shell command that writes the file $STOVEPIPE_RESULTS, if the build has not.
+    ///
+    /// It runs in the checkout of the build that gave the verdict, after that verdict is reported, with the same variables and deadline.
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) analyze: Option<OsString>,
     /// The build command and its arguments, after two dashes. A relative path begins at the root of the checkout.
     #[arg(last = true, required = true)]
     pub(super) command: Vec<OsString>,
@@ -203,6 +223,11 @@ pub(crate) struct ReportArguments {
     /// When the build has ended, such as 2026-12-24T18:30:00Z. The default is now.
     #[arg(long, value_name = "TIME")]
     pub(super) at: Option<String>,
+    /// A JSON file with a degree for each project of a monorepo, or - for standard input.
+    ///
+    /// If it is missing or cannot be read, the verdict of the repository is reported all the same, with a warning.
+    #[arg(long, value_name = "FILE")]
+    pub(super) results: Option<OsString>,
 }
 
 #[cfg(test)]

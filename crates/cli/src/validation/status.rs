@@ -5,23 +5,29 @@ use std::iter::once;
 use plimsoll_client::wire::http::v1::{Colour, RequestState, ValidationQueue, ValidationRequest};
 use plimsoll_client::{Client, Consistency, PageQuery};
 
-use super::NO_QUEUES;
+use super::{NO_QUEUES, warn};
 use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::table::{NOTHING, short, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
 
+/// How many broken projects the status of a queue names.
+const BROKEN_PROJECTS_MAX: u32 = 20;
+
 pub(super) async fn queue(
     client: &Client,
     name: &str,
+    project: Option<&str>,
     consistency: Consistency,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let queue = client
-        .validation_queue(name, consistency)
-        .await
-        .map_err(Failure::request(format!("read the queue {name:?}")))?;
+    let queue = match project {
+        Some(project) => client.project_status(name, project, consistency).await,
+        None => client.validation_queue(name, consistency).await,
+    };
+    let queue = queue.map_err(Failure::request(format!("read the queue {name:?}")))?;
+    warn(&printer.notices(), queue.warning.as_deref());
     print_details(client, &queue, consistency, printer).await
 }
 
@@ -31,13 +37,40 @@ async fn print_details(
     consistency: Consistency,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let mut failed = None;
-    if queue.colour() == Some(Colour::Red) && printer.format() != Format::Json {
-        let requests = client.validation_requests(&queue.name, &PageQuery::default(), consistency).await;
-        let requests = requests.map_err(Failure::request(format!("list the requests of {:?}", queue.name)))?;
-        failed = requests.items.into_iter().find(|request| request.state() == RequestState::Failed);
+    let causes = match printer.format() {
+        Format::Json => Ok(Vec::new()),
+        _ => causes(client, queue, consistency).await,
+    };
+    let causes = causes.map_err(Failure::request(format!("explain the state of {:?}", queue.name)))?;
+    printer.answer(queue, || details(queue, causes))
+}
+
+/// The rows that say why the queue, or its project, is not green.
+async fn causes(
+    client: &Client,
+    queue: &ValidationQueue,
+    consistency: Consistency,
+) -> Result<Vec<(&'static str, String)>, plimsoll_client::Error> {
+    if let Some(project) = queue.project.as_ref().filter(|_| queue.head.is_some()) {
+        return Ok(vec![("why", client.project_why(&queue.name, project, None, consistency).await?.message)]);
     }
-    printer.answer(queue, || details(queue, failed.as_ref()))
+    if queue.colour() != Some(Colour::Red) {
+        return Ok(Vec::new());
+    }
+    let requests = client.validation_requests(&queue.name, &PageQuery::default(), consistency).await?.items;
+    let Some(failed) = requests.iter().find(|request| request.state() == RequestState::Failed) else {
+        return Ok(Vec::new());
+    };
+    let detail = failed.attempts.last().and_then(|attempt| attempt.detail.as_deref());
+    let mut rows = vec![("last red", format!("{}: {}", request_name(failed), detail.unwrap_or("its build failed")))];
+    if let Some(results) = &failed.results {
+        let query = PageQuery { limit: Some(BROKEN_PROJECTS_MAX), page: None };
+        let page = client.project_verdicts(&queue.name, failed.number, Some(Colour::Red), &query, consistency).await?;
+        let names = page.items.iter().map(|project| &*project.name).chain(page.next.map(|_| "and more"));
+        rows.extend((!page.items.is_empty()).then(|| ("broken", names.collect::<Vec<_>>().join(", "))));
+        rows.extend(results.error.iter().map(|error| ("error", format!("cannot read its results: {error}"))));
+    }
+    Ok(rows)
 }
 
 /// Prints a table of the queues, or the details of the only one.
@@ -84,8 +117,7 @@ pub(super) async fn requests(
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }
 
-/// `failed` is the latest request with a red verdict, while the queue is red.
-fn details(queue: &ValidationQueue, failed: Option<&ValidationRequest>) -> Lines {
+fn details(queue: &ValidationQueue, causes: Vec<(&'static str, String)>) -> Lines {
     let head = queue.head.as_ref().map(|head| format!("{} {}", short(&head.commit), head.title));
     let mut rows = vec![
         ("queue", format!("{} (branch {}, runner {})", queue.name, queue.branch, queue.runner)),
@@ -93,10 +125,10 @@ fn details(queue: &ValidationQueue, failed: Option<&ValidationRequest>) -> Lines
         ("head", head.unwrap_or_else(|| "not ingested yet".to_owned())),
         ("last green", last_green(queue)),
     ];
-    rows.extend(failed.map(|request| {
-        let detail = request.attempts.last().and_then(|attempt| attempt.detail.as_deref());
-        ("last red", format!("{}: {}", request_name(request), detail.unwrap_or("its build failed")))
-    }));
+    if let Some(project) = &queue.project {
+        rows.insert(1, ("project", project.clone()));
+    }
+    rows.extend(causes);
     rows.extend(queue.building.iter().map(|request| ("building", building(request))));
     rows.extend(queue.waiting.iter().map(|request| {
         ("waiting", format!("{}, since {}", request_name(request), to_the_second(&request.state_since)))

@@ -7,6 +7,7 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Consistency};
 
 use super::arguments::WaitArguments;
+use super::warn;
 use crate::failure::Failure;
 use crate::gate::{self, Gate};
 use crate::printer::Printer;
@@ -14,8 +15,14 @@ use crate::printer::table::short;
 
 pub(super) async fn wait(client: &Client, arguments: &WaitArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut queue = None;
-    match gate::wait(arguments.timeout, &printer.notices(), async || check(client, arguments, &mut queue).await).await?
-    {
+    let notices = printer.notices();
+    let mut has_warned = false;
+    let mut warn_once = |warning: Option<&str>| {
+        warn(&notices, warning.filter(|_| !has_warned));
+        has_warned |= warning.is_some();
+    };
+    let check = async || check(client, arguments, &mut queue, &mut warn_once).await;
+    match gate::wait(arguments.timeout, &notices, check).await? {
         Gate::Open(green) => printer.answer(&green, || green.commit.as_str()),
         Gate::Closed(reason) => Err(Failure::NotGreen {
             detail: format!("not green after {} s: {reason}", arguments.timeout.as_secs_f64()),
@@ -28,6 +35,7 @@ async fn check(
     client: &Client,
     arguments: &WaitArguments,
     queue: &mut Option<String>,
+    warn: impl FnOnce(Option<&str>),
 ) -> Result<Gate<GreenCommit>, Failure> {
     let queue = match queue {
         Some(queue) => queue,
@@ -35,8 +43,11 @@ async fn check(
     };
     let commit = &arguments.until_green;
     let failed = Failure::request(format!("check {commit} in {queue:?}"));
-    match client.validation_why(queue, Some(commit), Consistency::Latest).await {
-        Ok(why) => gate_of(why, arguments),
+    match arguments.project.why(client, queue, Some(commit), Consistency::Latest).await {
+        Ok(why) => {
+            warn(why.warning.as_deref());
+            gate_of(why, arguments)
+        }
         // Either the queue is unknown, or no commit begins with these digits yet.
         Err(error) if error.kind() == Some(Kind::NotFound) => {
             let state = client.validation_queue(queue, Consistency::Local).await.map_err(failed)?;

@@ -6,11 +6,13 @@
 //! Builds are not sandboxed: they run with the permissions of the worker's user.
 
 mod attempt;
+mod build_command;
 mod descendants;
 mod heartbeat;
 mod outage;
 mod output;
 mod process_group;
+mod project_results;
 mod shutdown;
 mod work_tree;
 

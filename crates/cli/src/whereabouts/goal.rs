@@ -48,8 +48,12 @@ impl Goal {
         (!doubts.is_empty()).then(|| doubts.join("; "))
     }
 
-    /// Whether a queue that matters is red: one of those waited for, or for a release or an environment all of them.
+    /// Whether a queue that matters is red: one of those waited for, or for a release or an environment all of them. An environment
+    /// with a project goes by that project alone.
     pub(super) fn is_red(&self, answer: &Whereabouts) -> bool {
+        if let Some(state) = self.steps(answer).find_map(WhereStep::project_state) {
+            return state == StepState::Red;
+        }
         let is_red = |step: &WhereStep| step.state() == StepState::Red;
         match self {
             Self::Green(_) => self.steps(answer).any(is_red),
@@ -64,6 +68,8 @@ impl Goal {
         let step = self.steps(answer).find(|step| !is_done(step));
         let comes_first = |kind: WaitKind| match self {
             Self::Green(_) | Self::Released => matches!(kind, WaitKind::PullRequest | WaitKind::Merge),
+            // Its step has the verdict of its own project.
+            Self::Running(_) if kind == WaitKind::Validation => step.is_none_or(|step| step.project.is_none()),
             Self::Running(_) => kind != WaitKind::Environment,
         };
         let is_about_it = |name: &Option<String>| match step {

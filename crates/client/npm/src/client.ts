@@ -10,6 +10,7 @@ type Schemas = components["schemas"];
 export type ComparedChange = Schemas["ComparedChange"];
 export type Comparison = Schemas["Comparison"];
 export type Cursor = Schemas["Cursor"];
+export type NearestGreen = Schemas["NearestGreen"];
 export type Projection = Schemas["Projection"];
 export type Repository = Schemas["Repository"];
 export type TokenAndTime = Schemas["TokenAndTime"];
@@ -96,6 +97,15 @@ export class Plimsoll {
       whole.next = page.next;
     }
     return whole;
+  }
+
+  /** The earliest commit that contains a commit, and is green: for one project of a monorepo, or else as a whole. */
+  nearestGreen(
+    queue: string,
+    query: { contains: string; project?: string },
+    signal?: AbortSignal,
+  ): Promise<NearestGreen> {
+    return this.get("/validation/queues/{queue}/green", { path: { queue }, query, ...(signal && { signal }) });
   }
 
   /** All repositories that the node follows, and whether it can read them. */

@@ -8,6 +8,7 @@ export {
   type Comparison,
   type Cursor,
   type Evidence,
+  type NearestGreen,
   Plimsoll,
   type Projection,
   type Repository,

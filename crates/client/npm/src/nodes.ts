@@ -25,6 +25,7 @@ const WAITS_MS: Record<string, number> = {
   "/validation/queues/{queue}/ingest": 15_000,
   "/validation/queues/{queue}/requests": 15_000,
   "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/finish": 15_000,
+  "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/results": 15_000,
 };
 
 /** How long an answer may take to arrive once it has begun, in milliseconds. */

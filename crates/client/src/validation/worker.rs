@@ -1,9 +1,11 @@
-//! The three calls of a worker: take, renew and finish. The secret of the lease makes each of them safe to repeat at any node.
+//! The calls of a worker. The secret of the lease makes each of them safe to repeat at any node.
 
 use std::time::Duration;
 
 use http::StatusCode;
-use plimsoll_wire::http::v1::{Assignment, FinishAttempt, RenewLease, TakeAttempt, ValidationRequest};
+use plimsoll_wire::http::v1::{
+    Assignment, AttemptResults, FinishAttempt, RenewLease, ResultsSummary, TakeAttempt, ValidationRequest,
+};
 
 use super::{SLOW_WRITE_TIME, attempt_path, queue_path};
 use crate::attempts::Repeat;
@@ -60,6 +62,20 @@ impl Client {
         report: &FinishAttempt,
     ) -> Result<ValidationRequest, Error> {
         let call = Call::post_json(&(path_of(assignment)? + "/finish"), report, Repeat::Idempotent);
+        self.call_json(&Call { takes: SLOW_WRITE_TIME, ..call }).await
+    }
+
+    /// Reports the results of an attempt for the projects of a monorepo, before it is finished or afterwards.
+    ///
+    /// # Errors
+    /// `lease-lost` for another secret, `upgrade-needed`, or the retries are exhausted. A file that cannot be parsed is no error here:
+    /// see [`ResultsSummary::error`].
+    pub async fn report_results(
+        &self,
+        assignment: &Assignment,
+        results: &AttemptResults,
+    ) -> Result<ResultsSummary, Error> {
+        let call = Call::post_json(&(path_of(assignment)? + "/results"), results, Repeat::Idempotent);
         self.call_json(&Call { takes: SLOW_WRITE_TIME, ..call }).await
     }
 }

@@ -19,6 +19,7 @@ mod invariants;
 mod judge;
 mod line;
 mod names;
+mod projects;
 mod queue;
 mod queue_state;
 mod request;
@@ -37,7 +38,11 @@ pub(super) use invariants::check;
 pub(super) use judge::judge;
 pub use judge::needs_ingest;
 pub use line::through_merged_commits;
-pub use names::{CommitId, Label, LinePosition, Mark, NotACommit, QueueName, RequestNumber};
+pub use names::{CommitId, Label, LinePosition, Mark, NotACommit, ProjectName, QueueName, RequestNumber};
+pub use projects::{
+    BuildId, Degree, DegreeLog, DegreePage, KNOWN_PROJECTS_MAX, LISTED_PROJECTS_MAX, Layers, NewResults, ProjectIndex,
+    ProjectNumber, ProjectSet, ProjectTurns, ProjectVerdicts, Results, ResultsFile,
+};
 pub use queue::{LINE_COMMITS_MAX, Line, Promotion, Queue, SLOTS_MAX, WAITING_MAX};
 pub use queue_state::QueueState;
 pub use request::{Request, RequestState};

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use plimsoll_domain::id::{TenantId, TextRule};
 use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::whereabouts::RepositoryName;
 use toml::Value;
 
@@ -15,7 +16,7 @@ use crate::http::remote_server::Url;
 /// The key of the tables.
 pub(crate) const KEY: &str = "environments";
 
-const KEYS: &[&str] = &["name", "tenant", "after", "repository", "version_url", "version_field", "poll_s"];
+const KEYS: &[&str] = &["name", "tenant", "after", "repository", "project", "version_url", "version_field", "poll_s"];
 
 /// Each may have a task at the leader.
 const ENVIRONMENTS_MAX: usize = 1_000;
@@ -32,6 +33,8 @@ pub(crate) struct EnvironmentSettings {
     pub(crate) after: Option<EnvironmentName>,
     /// The repository of the tags and images that are reported without one.
     pub(crate) repository: Option<RepositoryName>,
+    /// The project of a monorepo whose verdict it waits for.
+    pub(crate) project: Option<ProjectName>,
     pub(crate) version_url: Option<Url>,
     /// The path of a field in the JSON at that URL, with dots.
     pub(crate) version_field: Option<String>,
@@ -82,6 +85,7 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<Environment
         name: fields.required_text("name", name)?,
         after: fields.text("after", name)?,
         repository: fields.text("repository", not_empty)?.map(RepositoryName::new),
+        project: fields.text("project", |text| ProjectName::parse(text.trim()))?,
         version_url: fields.text("version_url", |text| Url::parse(text.trim()))?,
         version_field: fields.text("version_field", not_empty)?.map(str::to_owned),
         poll: fields.seconds("poll_s", 1..=3_600)?.unwrap_or(Duration::from_secs(10)),

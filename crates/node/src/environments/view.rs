@@ -6,6 +6,7 @@ use std::sync::Arc;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Event, Place, Timeline};
+use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::ledger::{
     Change, Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, Sequence, decide, epochs,
 };
@@ -127,6 +128,12 @@ impl<'a> Environments<'a> {
     pub(crate) fn configured_before(&self, name: &str) -> Result<Vec<EnvironmentName>, LedgerError> {
         let environment = EnvironmentName::parse(name).map_or(Ok(None), |name| self.get(&name))?;
         Ok(environment.map(|one| order::predecessors(&one, self.configured, self.tenant)).unwrap_or_default())
+    }
+
+    /// The project that an environment is configured with, under its whole name or under that at its forge.
+    pub(crate) fn project_of(&self, environment: &Environment) -> Option<&'a ProjectName> {
+        let settings = |name: &EnvironmentName| self.configured.get(self.tenant, name);
+        settings(&environment.name).or_else(|| settings(&short_name(environment)?))?.project.as_ref()
     }
 
     /// The deployments before a place, newest first.

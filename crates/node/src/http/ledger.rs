@@ -21,7 +21,10 @@ use super::access::{Caller, Scope};
 use super::body_memory::BodyReservation;
 use super::concurrency_limits::Permit;
 use super::error::{ApiError, OPERATOR_RETRY};
-use super::extract::{IDEMPOTENCY_KEY, command_id, command_id_text, from_json, read_whole, wants_latest};
+use super::extract::{
+    IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json, read_up_to, read_whole,
+    wants_latest,
+};
 use super::freshness::STALENESS_MS;
 use super::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::app::App;
@@ -191,6 +194,17 @@ impl Writing {
 
     pub(crate) async fn receive_json<T: DeserializeOwned>(&mut self, head: &Parts, body: Body) -> Result<T, ApiError> {
         from_json(&self.receive(|room| read_whole(room, &head.headers, body)).await?)
+    }
+
+    /// The same for a route with a limit of its own.
+    pub(crate) async fn receive_json_up_to<T: DeserializeOwned>(
+        &mut self,
+        bytes_max: usize,
+        head: &Parts,
+        body: Body,
+    ) -> Result<T, ApiError> {
+        check_media_type(&head.headers, MediaType::Json)?;
+        from_json(&self.receive(|room| read_up_to(bytes_max, room, &head.headers, body)).await?)
     }
 
     /// Submits the request's command. Returns the event that answers it.

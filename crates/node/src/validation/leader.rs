@@ -7,6 +7,7 @@
 //! it nor a clock that jumps can shorten one.
 
 mod poller;
+mod project_turns;
 mod promoter;
 mod remote_build;
 mod supervisor;
@@ -59,6 +60,9 @@ fn start(queues: &Queues, webhooks: &[Arc<Webhook>], node_started_at: UnixNanos)
         tasks.spawn(supervisor::run(Arc::clone(queue)));
         if let Some(reference) = &queue.settings.promote {
             tasks.spawn(promoter::run(Arc::clone(queue), reference.clone()));
+        }
+        if webhooks.iter().any(|webhook| webhook.options.covers(&queue.settings)) {
+            tasks.spawn(project_turns::run(Arc::clone(queue)));
         }
         for webhook in webhooks.iter().filter(|webhook| webhook.options.covers(&queue.settings)) {
             tasks.spawn(webhooks::run(Arc::clone(queue), Arc::clone(webhook), node_started_at));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use plimsoll_domain::ledger::validation::{LineVerdict, Queue, Request, RequestState};
+use plimsoll_domain::ledger::validation::{LineVerdict, Queue, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use tokio::time::{Instant, timeout_at};
@@ -43,6 +43,16 @@ const GAUGES: &[QueueGauge] = &[
         name: "plimsoll_validation_breakage_degree",
         help: "Colour of the newest commit with a verdict: 0 is green, and 1 is red.",
         value: |snapshot| Some(snapshot.queue.colour()?.degree()),
+    },
+    QueueGauge {
+        name: "plimsoll_validation_broken_projects",
+        help: "Projects that the results of the newest commit with a verdict list as broken.",
+        value: |snapshot| Some(snapshot.results.as_ref()?.broken.into()),
+    },
+    QueueGauge {
+        name: "plimsoll_validation_results_unreadable",
+        help: "1 while the results file of the newest commit with a verdict cannot be read.",
+        value: |snapshot| Some(snapshot.results.as_ref()?.error.is_some().into()),
     },
     QueueGauge {
         name: "plimsoll_validation_commit_to_verdict_seconds",
@@ -122,6 +132,7 @@ struct Snapshot {
     queue: Queue,
     last_green_age: Option<Duration>,
     commit_to_verdict: Option<Duration>,
+    results: Option<Results>,
     head_waiting: Duration,
     is_head_given_up: bool,
     is_promotion_failing: bool,
@@ -142,6 +153,10 @@ impl Snapshot {
                 .last_validated
                 .as_ref()
                 .map_or(Ok(None), |last| age_at(state, last, last.verdict.at))?,
+            results: match &queue.last_validated {
+                Some(last) => state.results_of(&state.known_request(last.verdict.request)?)?,
+                None => None,
+            },
             head_waiting: waiting_since.map(|since| now.since(since)).unwrap_or_default(),
             is_head_given_up: of_head.map_or(Ok(false), |request| is_given_up(state, &request))?,
             // The last error stays in the ledger after `promote` was removed.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
-use plimsoll_domain::ledger::validation::{self, Action, Queue, QueueState};
+use plimsoll_domain::ledger::validation::{self, Action, ProjectIndex, Queue, QueueState};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, EventBody, Rows as _, Sequence};
 use plimsoll_scm::Repository;
 use plimsoll_store::ledger::{LedgerError, TenantState};
@@ -24,6 +24,9 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const READ_PAUSE: Duration = Duration::from_millis(1);
 const READ_TRIES_MAX: usize = 10_000;
 
+/// The most events that update the index of projects. After more, it is about as fast to read it anew.
+const INDEX_EVENTS_MAX: usize = 1_000;
+
 /// The rows of a queue in the local replica.
 pub(crate) type LocalState<'a> = QueueState<'a, TenantState>;
 
@@ -39,6 +42,8 @@ pub(crate) struct QueueHandle {
     pub(super) changes: watch::Sender<()>,
     /// Held by an ingest, so that callers at one node do not race.
     pub(super) ingesting: Mutex<()>,
+    /// Empty until the first question about a project.
+    pub(super) project_index: Mutex<Arc<ProjectIndex>>,
     /// Bounds the ingests that continue without their callers.
     pub(super) pending_ingests: Arc<Semaphore>,
     pub(super) stopping: watch::Receiver<bool>,
@@ -74,6 +79,42 @@ impl QueueHandle {
             sleep(READ_PAUSE).await;
         }
         Err(LedgerError::Closed)
+    }
+
+    /// The same, with the index of projects as of that event.
+    pub(crate) async fn read_with_index<Value>(
+        &self,
+        read: impl Fn(&LocalState<'_>, &ProjectIndex) -> Result<Value, LedgerError>,
+    ) -> Result<Value, LedgerError> {
+        let known = {
+            let mut known = self.project_index.lock().await;
+            *known = self.read(|state| self.current_index(state, &known)).await?;
+            Arc::clone(&known)
+        };
+        self.read(|state| read(state, &*self.current_index(state, &known)?)).await
+    }
+
+    fn current_index(
+        &self,
+        state: &LocalState<'_>,
+        known: &Arc<ProjectIndex>,
+    ) -> Result<Arc<ProjectIndex>, LedgerError> {
+        let queue = state.queue()?.unwrap_or_default();
+        if queue == *known.queue() {
+            return Ok(Arc::clone(known));
+        }
+        let mut events = Vec::new();
+        let mut sequence = queue.changed_by;
+        while known.queue().line.is_some() && sequence >= known.queue().changed_by && events.len() < INDEX_EVENTS_MAX {
+            let event = self.event(sequence)?;
+            // The number alone would not do: a replica that was replaced may have another event under it.
+            if event.queue == *known.queue() {
+                return known.updated(state, &events).map(Arc::new);
+            }
+            sequence = event.previous;
+            events.push(event);
+        }
+        ProjectIndex::read(state).map(Arc::new)
     }
 
     /// The queue in the local replica. It is empty before its first event.

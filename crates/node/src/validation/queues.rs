@@ -44,6 +44,7 @@ impl Queues {
                 blobs: blobs.cloned(),
                 changes: watch::Sender::new(()),
                 ingesting: Mutex::default(),
+                project_index: Mutex::default(),
                 pending_ingests: Arc::new(Semaphore::new(PENDING_INGESTS_MAX)),
                 stopping: stopping.clone(),
             };

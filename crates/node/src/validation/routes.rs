@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::validation::{QueueName, RequestNumber};
+use plimsoll_domain::ledger::validation::{ProjectName, QueueName, RequestNumber};
 use plimsoll_wire::problem::Kind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -33,6 +33,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(queues::post_ingest))
         .routes(routes!(requests::list_requests, reports::post_report))
         .routes(routes!(requests::get_request))
+        .routes(routes!(requests::list_projects))
         .routes(routes!(requests::get_log))
         .routes(routes!(commits::list_commits))
         .routes(routes!(commits::get_commit))
@@ -41,6 +42,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(workers::take_attempt))
         .routes(routes!(workers::renew_lease))
         .routes(routes!(workers::finish_attempt))
+        .routes(routes!(workers::post_results))
 }
 
 parameters! {
@@ -67,6 +69,14 @@ parameters! {
         /// The number of the attempt.
         #[param(value_type = u64, minimum = 1)]
         attempt: NonZeroUsize = |text| text.parse::<NonZeroUsize>().map_err(|_| "must be a positive number"),
+    }
+}
+
+parameters! {
+    struct ForProject in Query {
+        /// A project of a monorepo. Without it, the verdicts are those of the whole repository.
+        #[param(value_type = Option<String>, example = "checkout", min_length = 1, max_length = 255)]
+        project: Option<ProjectName> = |text| ProjectName::parse(text.trim()),
     }
 }
 

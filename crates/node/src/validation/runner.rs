@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::validation::{
     Attempt, AttemptId, AttemptOutcome, CommitId, Label, Mark, QueueName, Request, RequestNumber, Run,
 };
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::BuildResults;
 use thiserror::Error;
 
 /// A CI system. Each call has its own timeout. None is retried here.
@@ -39,6 +40,11 @@ pub trait Runner: fmt::Debug + Send + Sync {
 
     /// The end of the output of a run; empty if there is none.
     async fn log(&self, build: &Build, run: &Run) -> Result<String, RunnerError>;
+
+    /// The results file of a run that has ended, if it has left one.
+    async fn results(&self, _build: &Build, _run: &Run) -> Result<Option<BuildResults>, RunnerError> {
+        Ok(None)
+    }
 }
 
 /// The state of a run at a CI system.

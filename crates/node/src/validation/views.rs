@@ -1,23 +1,23 @@
 //! The state of a queue as the JSON of the API.
 
-use plimsoll_domain::ledger::validation::{self, Attempt, CommitId, LinePosition, LineVerdict, QueueName, Request};
+use plimsoll_domain::ledger::validation::{Attempt, CommitId, LinePosition, LineVerdict, QueueName, Request, Results};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
 
-use super::queue_handle::{LocalState, QueueHandle};
+use super::queue_handle::LocalState;
+use super::verdicts::Verdicts;
 
 fn text(value: Option<&impl ToString>) -> Option<String> {
     value.map(ToString::to_string)
 }
 
-pub(crate) fn queue(handle: &QueueHandle, state: &LocalState<'_>) -> Result<v1::ValidationQueue, LedgerError> {
+pub(crate) fn queue(verdicts: &Verdicts<'_>) -> Result<v1::ValidationQueue, LedgerError> {
+    let Verdicts { handle, state, project } = verdicts;
     let settings = &handle.settings;
-    let queue = state.queue()?.unwrap_or_default();
-    let requests = |numbers| {
-        let requests = state.known_requests(numbers)?;
-        Ok::<_, LedgerError>(requests.iter().map(|one| request(state.name, one)).collect())
-    };
+    let queue = verdicts.queue()?;
+    let requests =
+        |numbers| state.known_requests(numbers)?.iter().map(|one| request(state, one)).collect::<Result<_, _>>();
     let promotion = settings.promote.clone().zip(queue.promotion.as_ref());
     Ok(v1::ValidationQueue {
         name: settings.name.to_string(),
@@ -27,7 +27,7 @@ pub(crate) fn queue(handle: &QueueHandle, state: &LocalState<'_>) -> Result<v1::
         max_concurrent: settings.max_concurrent,
         paused: queue.is_paused,
         colour: queue.colour().map(|colour| colour.name().to_owned()),
-        head: queue.line.as_ref().map(|line| commit(state, line.last)).transpose()?.flatten(),
+        head: queue.line.as_ref().map(|line| commit(verdicts, line.last)).transpose()?.flatten(),
         last_green: queue.last_green.as_ref().map(|last| green(state.name, last)),
         commits_since_green: queue.commits_since_green(),
         building: requests(&queue.processing)?,
@@ -38,6 +38,8 @@ pub(crate) fn queue(handle: &QueueHandle, state: &LocalState<'_>) -> Result<v1::
             commit: promotion.commit.to_string(),
             error: text(promotion.error.as_ref()),
         }),
+        project: project.as_ref().map(|project| project.name.to_string()),
+        warning: verdicts.warning(),
     })
 }
 
@@ -47,9 +49,10 @@ pub(crate) fn green(queue: &QueueName, green: &LineVerdict) -> v1::GreenCommit {
 }
 
 pub(crate) fn commit(
-    state: &LocalState<'_>,
+    verdicts: &Verdicts<'_>,
     position: LinePosition,
 ) -> Result<Option<v1::ValidationCommit>, LedgerError> {
+    let state = verdicts.state;
     let Some(commit) = state.commit(position)? else { return Ok(None) };
     let requests = state.commit_requests(&commit.id)?;
     Ok(Some(v1::ValidationCommit {
@@ -59,13 +62,14 @@ pub(crate) fn commit(
         author: commit.author.to_string(),
         committed_at: commit.committed_at.to_text(),
         merged: commit.merged.iter().map(ToString::to_string).collect(),
-        degree: requests.and_then(|requests| requests.verdict).map(|verdict| verdict.colour.degree()),
+        degree: verdicts.degree(&commit.id)?,
         request_id: requests.map(|requests| requests.latest.id(state.name)),
     }))
 }
 
-pub(crate) fn request(queue: &QueueName, request: &Request) -> v1::ValidationRequest {
-    v1::ValidationRequest {
+pub(crate) fn request(state: &LocalState<'_>, request: &Request) -> Result<v1::ValidationRequest, LedgerError> {
+    let queue = state.name;
+    Ok(v1::ValidationRequest {
         id: request.number.id(queue),
         number: request.number.number(),
         commit: request.commit.to_string(),
@@ -77,11 +81,21 @@ pub(crate) fn request(queue: &QueueName, request: &Request) -> v1::ValidationReq
         strategy: request.strategy().map(str::to_owned),
         base: text(request.base.as_ref()),
         outcome_reason: request.outcome_reason().map(str::to_owned),
-        degree: request.verdict().map(|verdict| verdict.colour.degree()),
+        degree: request.verdict().map(|verdict| state.degree(verdict)).transpose()?,
         flaky: request.is_flaky(),
         superseded_by: request.superseded_by.map(|newer| newer.id(queue)),
         retry_at: request.retry_at.map(UnixNanos::to_text),
         attempts: (1..).zip(&request.attempts).map(|(number, one)| attempt(number, one)).collect(),
+        results: state.results_of(request)?.as_ref().map(results),
+    })
+}
+
+pub(crate) fn results(Results { listed, broken, base, error, .. }: &Results) -> v1::ResultsSummary {
+    v1::ResultsSummary {
+        listed: listed.count(),
+        broken: *broken,
+        base: text(base.as_ref()),
+        error: text(error.as_ref()),
     }
 }
 
@@ -101,25 +115,26 @@ fn attempt(number: u64, attempt: &Attempt) -> v1::ValidationAttempt {
     }
 }
 
-/// The earliest green commit at or after a position of the line.
-pub(crate) fn first_green(queue: &QueueHandle, from: LinePosition) -> Result<Option<LineVerdict>, LedgerError> {
-    queue.ledger.ledger().first_green(&queue.settings.tenant, &queue.settings.name, from)
+/// `None` if the commit is not on the branch.
+pub(crate) fn nearest_green(
+    verdicts: &Verdicts<'_>,
+    commit: &CommitId,
+) -> Result<Option<v1::NearestGreen>, LedgerError> {
+    let Some(location) = verdicts.state.location(commit)? else { return Ok(None) };
+    let green = verdicts.first_green(location.position)?.map(|nearest| green(verdicts.state.name, &nearest));
+    Ok(Some(v1::NearestGreen { green, warning: verdicts.warning() }))
 }
 
 /// `path` is that of the queue in the API.
-pub(crate) fn why(
-    queue: &QueueHandle,
-    state: &LocalState<'_>,
-    commit: &CommitId,
-    path: &str,
-) -> Result<v1::ValidationWhy, LedgerError> {
+pub(crate) fn why(verdicts: &Verdicts<'_>, commit: &CommitId, path: &str) -> Result<v1::ValidationWhy, LedgerError> {
+    let Verdicts { handle: queue, state, .. } = verdicts;
     let position = state.location(commit)?.map(|location| location.position);
-    let nearest = position.map(|position| first_green(queue, position)).transpose()?.flatten();
-    let stored = state.queue()?.unwrap_or_default();
+    let nearest = position.map(|position| verdicts.first_green(position)).transpose()?.flatten();
+    let stored = verdicts.queue()?;
     let head = stored.head().map(ToString::to_string);
     let newest = stored.last_validated;
     let red = newest.filter(|newest| nearest.is_none() && position.is_some_and(|position| position <= newest.position));
-    let why = validation::why(state, queue.settings.builder(), commit, nearest.as_ref())?;
+    let why = verdicts.why(commit, nearest.as_ref())?;
     let has_log = |attempt: &Attempt| attempt.end.as_ref().map_or(queue.runner.is_none(), |end| end.log.is_some());
     let log = why.request.as_ref().and_then(|request| {
         let attempt = request.attempts.iter().rposition(has_log)? + 1;
@@ -130,9 +145,10 @@ pub(crate) fn why(
         reason: why.reason.name().to_owned(),
         head,
         message: why.sentence,
-        request: why.request.map(|latest| request(state.name, &latest)),
+        request: why.request.map(|latest| request(state, &latest)).transpose()?,
         green: nearest.map(|nearest| green(state.name, &nearest)),
         red: red.map(|red| red.commit.to_string()),
         log,
+        warning: verdicts.warning(),
     })
 }

@@ -1,18 +1,20 @@
-//! The node's side of a worker's three calls: take, renew and finish. Each may be repeated at any node.
+//! The node's side of a worker's calls. Each may be repeated at any node.
 
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{
-    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request, RequestNumber, Run,
+    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Label, Request, RequestNumber, Results, Run,
 };
 use plimsoll_domain::ledger::{Actor, Digest, Refusal};
+use plimsoll_wire::http::v1::BuildResults;
 use plimsoll_wire::peer::ledger::LeaseCall;
 use tokio::time::{Instant, sleep_until};
 
 use super::error::QueueError;
 use super::logs;
 use super::queue_handle::{LocalState, QueueHandle};
+use super::results::{self, Origin};
 use super::runner::Build;
 
 /// How long the machine whose attempt has failed leaves the next one to others. An idle worker needs two round trips to take it.
@@ -154,6 +156,16 @@ impl Worker<'_> {
         }
         self.queue.submit(self.actor, Action::Finish { attempt: id, end }).await?;
         Ok(())
+    }
+
+    /// The secret stays valid for this after the attempt has ended.
+    pub(crate) async fn record_results(&self, path: NamedAttempt, file: &BuildResults) -> Result<Results, QueueError> {
+        let (id, _) = self.own_attempt(path).await?;
+        let request = self.queue.read(|state| state.known_request(id.request)).await?;
+        let origin =
+            Origin { build: BuildId::of_attempt(id.mark), commit: &request.commit, base: request.base.as_ref() };
+        results::record(self.queue, self.actor, &origin, file).await?;
+        Ok(self.queue.read(|state| state.results(origin.build)).await?.ok_or(Refusal::NotThere)?)
     }
 
     /// An attempt that was granted to this worker, perhaps a moment ago at another node.

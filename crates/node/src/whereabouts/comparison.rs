@@ -127,8 +127,9 @@ impl Comparer {
     pub(crate) async fn validation(&self, commit: Vertex) -> Result<Option<StepState>, LedgerError> {
         let id = self.history.id(commit);
         for queue in &self.repository.queues {
-            let found =
-                queue.read(|state| state.location(&id)?.map_or(Ok(None), |at| validation(queue, state, at.position)));
+            let found = queue.read_verdicts(None, |verdicts| {
+                verdicts.state.location(&id)?.map_or(Ok(None), |at| validation(verdicts, at.position))
+            });
             if let Some(found) = found.await? {
                 return Ok(Some(found.state));
             }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use plimsoll_domain::history::{Finding, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Deployment, Environment};
 use plimsoll_domain::ledger::packages::Package;
+use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
 use plimsoll_store::ledger::LedgerError;
@@ -13,10 +14,12 @@ use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
 use super::change::Change;
+use super::landing::{Landing, project_validation};
 use super::lookup::Lookup;
 use super::package_index::Source;
 use super::report::{Need, Report};
 use super::trail::{Trail, miss_if_newer};
+use super::verdict::Validation;
 use crate::environments::order::short_name;
 
 /// The most packages that are shown: of each name the first that contains the change.
@@ -41,15 +44,35 @@ struct Delivery<'a, 'b> {
     commit: Option<CommitRef>,
     package: Option<&'b Package>,
     trails: &'b [Trail<'a>],
+    landings: &'b [Landing<'b>],
+}
+
+/// The verdict that an environment with a project waits for.
+struct ProjectGate<'a> {
+    project: &'a ProjectName,
+    queue: &'a str,
+    validation: Validation,
+}
+
+impl ProjectGate<'_> {
+    fn reason(&self) -> String {
+        let Validation { state, commit, explanation, warning, .. } = &self.validation;
+        let warning = warning.as_ref().map(|warning| format!(" ({warning})")).unwrap_or_default();
+        match state {
+            StepState::Green => format!("{} is green for {}{warning}", commit.short(), self.project),
+            _ => format!("{}{warning}", explanation.trim_end_matches('.')),
+        }
+    }
 }
 
 pub(super) async fn add_steps<'a>(
     lookup: &Lookup<'a>,
     change: &Change,
     trails: &[Trail<'a>],
+    landings: &[Landing<'_>],
     report: &mut Report,
 ) -> Result<(), LedgerError> {
-    let delivery = Delivery { lookup, commit: change.commit(), package: change.package.as_ref(), trails };
+    let delivery = Delivery { lookup, commit: change.commit(), package: change.package.as_ref(), trails, landings };
     if delivery.commit.is_none() && delivery.package.is_none() && trails.is_empty() {
         return Ok(());
     }
@@ -120,12 +143,19 @@ impl<'a, 'b> Delivery<'a, 'b> {
     async fn add_environments(&self, report: &mut Report) -> Result<(), LedgerError> {
         for environment in &self.lookup.environments.in_order().await? {
             if let Some(built) = self.of_deployment(&environment.current) {
-                self.add_environment(environment, built, report)?;
+                let gate = if built.has_change() { None } else { self.gate_of(environment).await? };
+                self.add_environment(environment, built, gate.as_ref(), report)?;
                 // Its history may have been read.
                 yield_now().await;
             }
         }
         Ok(())
+    }
+
+    async fn gate_of(&self, environment: &Environment) -> Result<Option<ProjectGate<'_>>, LedgerError> {
+        let Some(project) = self.lookup.environments.project_of(environment) else { return Ok(None) };
+        let found = project_validation(self.landings, project).await?;
+        Ok(found.map(|(queue, validation)| ProjectGate { project, queue, validation }))
     }
 
     fn of_deployment(&self, deployment: &Deployment) -> Option<Built<'a, 'b>> {
@@ -139,6 +169,7 @@ impl<'a, 'b> Delivery<'a, 'b> {
         &self,
         environment: &Environment,
         built: Built<'a, 'b>,
+        gate: Option<&ProjectGate<'_>>,
         report: &mut Report,
     ) -> Result<(), LedgerError> {
         let Environment { name, current, .. } = environment;
@@ -162,7 +193,11 @@ impl<'a, 'b> Delivery<'a, 'b> {
             }
             _ => (StepState::Behind, Some((Need::AnotherEnvironment, "which does not have it".to_owned()))),
         };
-        let reason = lack.as_ref().map(|(_, words)| format!("it runs {runs}, {words}"));
+        let verdict = gate.map(|gate| format!("; {}", gate.reason())).unwrap_or_default();
+        let reason = lack.as_ref().map(|(_, words)| format!("it runs {runs}, {words}{verdict}"));
+        if let Some(closed) = gate.filter(|gate| gate.validation.state != StepState::Green) {
+            report.wait_for(Need::ProjectValidation, Some(closed.queue), &closed.reason());
+        }
         if let Some(((need, _), reason)) = lack.as_ref().zip(reason.as_ref()) {
             report.wait_for(*need, Some(name.as_str()), reason);
         }
@@ -172,6 +207,8 @@ impl<'a, 'b> Delivery<'a, 'b> {
         (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
         (step.reason, step.tag, step.commits_behind) = (reason, tag.map(str::to_owned), behind);
         step.commit = commit.map(|commit| commit.digits().to_owned());
+        step.project = gate.map(|gate| gate.project.to_string());
+        step.project_state = gate.map(|gate| gate.validation.state.to_string());
         step.short_name = short_name(environment).map(String::from);
         let package =
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));

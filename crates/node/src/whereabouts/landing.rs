@@ -2,7 +2,7 @@
 
 use plimsoll_domain::history::{Finding, Presence, Vertex, has_version, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
-use plimsoll_domain::ledger::validation::{LinePosition, QueueName};
+use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
@@ -12,15 +12,18 @@ use super::report::{Need, Report};
 use super::trail::Trail;
 use super::verdict::{Validation, validation};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
+use crate::validation::verdicts::Verdicts;
 
 /// Of several branches that have a change, one with such a word in its name is shown.
 const WORDS_OF_RELEASE_BRANCHES: [&str; 5] = ["release", "stable", "maint", "develop", "lts"];
 
 /// A branch that has a change, or had it.
-struct Landing<'a> {
+pub(super) struct Landing<'a> {
     trail: &'a Trail<'a>,
     branch: &'a str,
-    queue: Option<&'a QueueName>,
+    queue: Option<&'a QueueHandle>,
+    /// The head of the queue's line.
+    ingested: Option<Vertex>,
     /// The commits at which the change has come and gone, in turn. There is at least one.
     turns: Vec<(Vertex, Finding)>,
     at_head: Finding,
@@ -28,12 +31,12 @@ struct Landing<'a> {
     validation: Option<Validation>,
 }
 
-pub(super) async fn add_steps(
+pub(super) async fn add_steps<'a>(
     lookup: &Lookup<'_>,
     change: &Change,
-    trails: &[Trail<'_>],
+    trails: &'a [Trail<'a>],
     report: &mut Report,
-) -> Result<(), LedgerError> {
+) -> Result<Vec<Landing<'a>>, LedgerError> {
     let mut landings = Vec::new();
     for trail in trails {
         report.title.get_or_insert_with(|| trail.history.title(trail.reach.origin).to_owned());
@@ -46,7 +49,19 @@ pub(super) async fn add_steps(
     add_merges(&landings, report);
     add_validations(&landings, report);
     trails.iter().for_each(|trail| add_releases(trail, report));
-    Ok(())
+    Ok(landings)
+}
+
+/// The validation of a change for a project: in a queue where it is green, or else in the first that has it.
+pub(super) async fn project_validation<'a>(
+    landings: &'a [Landing<'_>],
+    project: &ProjectName,
+) -> Result<Option<(&'a str, Validation)>, LedgerError> {
+    let mut all = Vec::new();
+    for landing in landings {
+        all.extend(landing.validation_for(Some(project)).await?.map(|validation| (landing.name(), validation)));
+    }
+    Ok(all.into_iter().min_by_key(|(_, validation)| validation.state != StepState::Green))
 }
 
 /// The branches of the queues, and then the others that are shown.
@@ -92,35 +107,46 @@ fn branch_with_original<'a>(Trail { history, reach, .. }: &'a Trail<'_>) -> Opti
 impl<'a> Landing<'a> {
     fn on(trail: &'a Trail<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
         let (turns, at_head) = (trail.reach.turns(head), trail.reach.at(head));
-        (!turns.is_empty()).then_some(Self { trail, branch, queue: None, turns, at_head, validation: None })
+        (!turns.is_empty()).then_some(Self {
+            trail,
+            branch,
+            queue: None,
+            ingested: None,
+            turns,
+            at_head,
+            validation: None,
+        })
     }
 
     async fn with_queue(mut self, queue: &'a QueueHandle, ingested: Option<Vertex>) -> Result<Self, LedgerError> {
-        self.queue = Some(&queue.settings.name);
-        if self.at_head.presence == Presence::Present {
-            let decide = |state: &LocalState<'_>| match self.position(state, ingested)? {
-                Some(from) => validation(queue, state, from),
-                None => Ok(None),
-            };
-            self.validation = queue.read(decide).await?;
-        }
+        self.queue = Some(queue);
+        self.ingested = ingested;
+        self.validation = self.validation_for(None).await?;
         Ok(self)
     }
 
+    async fn validation_for(&self, project: Option<&ProjectName>) -> Result<Option<Validation>, LedgerError> {
+        let Some(queue) = self.queue.filter(|_| self.at_head.presence == Presence::Present) else { return Ok(None) };
+        let decide = |verdicts: &Verdicts<'_>| {
+            self.position(verdicts.state)?.map_or(Ok(None), |from| validation(verdicts, from))
+        };
+        queue.read_verdicts(project, decide).await
+    }
+
     /// Where the change has last entered the queue's line.
-    fn position(&self, state: &LocalState<'_>, ingested: Option<Vertex>) -> Result<Option<LinePosition>, LedgerError> {
+    fn position(&self, state: &LocalState<'_>) -> Result<Option<LinePosition>, LedgerError> {
         let (history, (turn, finding)) = (&self.trail.history, self.turns[self.turns.len() - 1]);
         // After `git pull` and a push, the line still has commits that git now counts as merged.
         let kept = finding.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
         if let Some(position) = kept.or(state.location(&history.id(turn))?.map(|location| location.position)) {
             return Ok(Some(position));
         }
-        let is_older_than_line = ingested.is_some_and(|head| history.is_ancestor(turn, head));
+        let is_older_than_line = self.ingested.is_some_and(|head| history.is_ancestor(turn, head));
         Ok(state.queue()?.and_then(|queue| queue.line).filter(|_| is_older_than_line).map(|line| line.first))
     }
 
     fn name(&self) -> &str {
-        self.queue.map_or(self.branch, QueueName::as_str)
+        self.queue.map_or(self.branch, |queue| queue.settings.name.as_str())
     }
 }
 
@@ -148,6 +174,7 @@ fn add_validations(landings: &[Landing<'_>], report: &mut Report) {
     let need = if landings.iter().any(is_green) { Need::AnotherValidation } else { Need::Validation };
     for Landing { trail, queue, at_head, validation, .. } in landings {
         let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
+        let queue = &queue.settings.name;
         let (state, since, message, reason) = match validation {
             Some(Validation { state, since, commit, explanation, .. }) => {
                 (*state, *since, format!("{} on {queue}", commit.short()), explanation.trim_end_matches('.'))

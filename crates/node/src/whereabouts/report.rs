@@ -14,6 +14,8 @@ pub(super) enum Need {
     PullRequest,
     Merge,
     Validation,
+    /// That of the project of an environment.
+    ProjectValidation,
     Package,
     Environment,
     /// It is green in one queue, so a red release branch does not hide why it is not deployed.
@@ -54,7 +56,9 @@ impl Report {
         let (kind, what) = match need {
             Need::PullRequest => (WaitKind::PullRequest, "a pull request"),
             Need::Merge => (WaitKind::Merge, "its merge"),
-            Need::Validation | Need::AnotherValidation => (WaitKind::Validation, "validation"),
+            Need::Validation | Need::ProjectValidation | Need::AnotherValidation => {
+                (WaitKind::Validation, "validation")
+            }
             Need::Package => (WaitKind::Package, "a package"),
             Need::Environment | Need::AnotherEnvironment => (WaitKind::Environment, "an environment"),
         };
@@ -71,9 +75,11 @@ impl Report {
         let is_out = runs || has(StepKind::Released, StepState::Released);
         let runs_everywhere =
             runs && steps.iter().all(|step| step.kind() != StepKind::Running || step.state() == StepState::Running);
+        let has_only_projects = has(StepKind::Running, StepState::Behind)
+            && steps.iter().all(|step| step.kind() != StepKind::Running || step.project.is_some());
         // A step that later ones have overtaken is not waited for.
         needs.retain(|(need, _)| match need {
-            Need::Validation | Need::AnotherValidation => !is_out,
+            Need::Validation | Need::AnotherValidation => !is_out && !has_only_projects,
             Need::Package => !runs,
             _ => !runs_everywhere,
         });

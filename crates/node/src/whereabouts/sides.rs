@@ -6,6 +6,7 @@ use std::sync::Arc;
 use plimsoll_domain::history::Vertex;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName};
+use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_store::ledger::LedgerError;
@@ -56,7 +57,9 @@ impl Sides<'_> {
                     // A branch of the same name must not stand in for an environment that runs something unknown.
                     named => return Ok(named.iter().find_map(|environment| self.of_environment(environment))),
                 },
-                SideKind::Green if chosen.is_some() || name == "green" => self.green(chosen.map(|_| name)).await?,
+                SideKind::Green if chosen.is_some() || name == "green" => {
+                    self.green(chosen.map(|_| name), None).await?
+                }
                 SideKind::Tag => history.tagged(&in_git).and_then(|id| history.find(id.as_str())),
                 SideKind::Branch => history.branches().get(&in_git).copied(),
                 SideKind::Commit => CommitRef::parse(name)
@@ -77,7 +80,7 @@ impl Sides<'_> {
         Ok(self.environments.in_order().await?.iter().filter_map(|one| self.of_environment(one)).collect())
     }
 
-    /// Where a side gets its changes from: the environment before it, or else last green, or else the default branch.
+    /// Where a side gets its changes from: the environment of its project before it, or else last green, or else the default branch.
     /// `all` is the result of [`Sides::all_environments`].
     pub(crate) async fn upstream_of(&self, side: &Side, all: &[Side]) -> Result<Option<Side>, LedgerError> {
         if let Some(place) = all.iter().position(|one| (one.kind, &one.name) == (side.kind, &side.name)) {
@@ -89,10 +92,13 @@ impl Sides<'_> {
                     return Ok(self.of_environment(&before));
                 }
             }
-            if let Some(before) = all[..place].last() {
-                return Ok(Some(before.clone()));
+            let project = self.project_of(side)?;
+            for before in all[..place].iter().rev() {
+                if self.project_of(before)? == project {
+                    return Ok(Some(before.clone()));
+                }
             }
-            if let Some(commit) = self.green(None).await? {
+            if let Some(commit) = self.green(None, project).await? {
                 return Ok(Some(Side { kind: SideKind::Green, name: "green".to_owned(), commit }));
             }
         }
@@ -134,15 +140,21 @@ impl Sides<'_> {
         Some(Side { kind: SideKind::Environment, name: environment.name.to_string(), commit })
     }
 
+    fn project_of(&self, side: &Side) -> Result<Option<&ProjectName>, LedgerError> {
+        let environment = EnvironmentName::parse(&*side.name).map_or(Ok(None), |name| self.environments.get(&name))?;
+        Ok(environment.and_then(|environment| self.environments.project_of(&environment)))
+    }
+
     /// Last green of a queue: by default of the only one, or of that of the default branch.
-    async fn green(&self, name: Option<&str>) -> Result<Option<Vertex>, LedgerError> {
+    async fn green(&self, name: Option<&str>, project: Option<&ProjectName>) -> Result<Option<Vertex>, LedgerError> {
         let Comparer { repository, history } = self.comparer;
         let queue = repository.queues.iter().find(|queue| match name {
             Some(name) => queue.settings.name.as_str() == name,
             None => repository.queues.len() == 1 || history.default_branch() == Some(&queue.settings.branch),
         });
         let Some(queue) = queue else { return Ok(None) };
-        Ok(queue.state().await?.last_green.and_then(|green| history.find(green.commit.as_str())))
+        let last_green = queue.read_verdicts(project, |verdicts| verdicts.queue()).await?.last_green;
+        Ok(last_green.and_then(|green| history.find(green.commit.as_str())))
     }
 
     /// `v1.4.2` for `acme/web@v1.4.2`, unless a tag has that whole name.

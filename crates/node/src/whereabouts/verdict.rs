@@ -1,12 +1,12 @@
 //! The commit whose validation decides about a change in a queue.
 
-use plimsoll_domain::ledger::validation::{self, CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
+use plimsoll_domain::ledger::validation::{CommitId, LinePosition, LineVerdict, Reason, RequestNumber};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::StepState;
 
-use crate::validation::queue_handle::{LocalState, QueueHandle};
-use crate::validation::views::first_green;
+use crate::validation::queue_handle::LocalState;
+use crate::validation::verdicts::Verdicts;
 
 pub(super) struct Validation {
     pub(super) state: StepState,
@@ -14,15 +14,15 @@ pub(super) struct Validation {
     pub(super) commit: CommitId,
     pub(super) request: Option<RequestNumber>,
     pub(super) explanation: String,
+    /// Set if no results have listed the project.
+    pub(super) warning: Option<String>,
 }
 
 /// Of the commits from a position on: the earliest green one, else the newest red one, else the next that will get a verdict, else the head.
-pub(super) fn validation(
-    handle: &QueueHandle,
-    state: &LocalState<'_>,
-    from: LinePosition,
-) -> Result<Option<Validation>, LedgerError> {
-    if let Some(green) = first_green(handle, from)? {
+pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<Option<Validation>, LedgerError> {
+    let state = verdicts.state;
+    let warning = verdicts.warning();
+    if let Some(green) = verdicts.first_green(from)? {
         let since = Some(decided_at(state, &green)?);
         let request = Some(green.verdict.request);
         return Ok(Some(Validation {
@@ -31,9 +31,10 @@ pub(super) fn validation(
             commit: green.commit,
             request,
             explanation: String::new(),
+            warning,
         }));
     }
-    let queue = state.queue()?.unwrap_or_default();
+    let queue = verdicts.queue()?;
     let red = queue.last_validated.clone().filter(|last| last.position >= from);
     let mut candidates = Vec::from_iter(red.as_ref().map(|red| red.commit.clone()));
     for request in state.known_requests(&[&queue.processing[..], &queue.waiting].concat())? {
@@ -42,7 +43,7 @@ pub(super) fn validation(
         }
     }
     let Some(commit) = candidates.first().or(queue.head()).cloned() else { return Ok(None) };
-    let why = validation::why(state, handle.settings.builder(), &commit, None)?;
+    let why = verdicts.why(&commit, None)?;
     let since = why.request.as_ref().map(|request| request.state_since);
     let (name, since) = match (why.reason, red) {
         (Reason::Building, _) => (StepState::Building, since),
@@ -52,7 +53,7 @@ pub(super) fn validation(
         (_, None) => (StepState::NeverChecked, None),
     };
     let request = why.request.map(|request| request.number);
-    Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence }))
+    Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence, warning }))
 }
 
 /// A poll may record a verdict days after its build.

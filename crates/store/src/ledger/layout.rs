@@ -74,6 +74,11 @@ const TIMELINE: u8 = 35;
 const CHECKS: u8 = 36;
 const ANNOUNCEMENT_CURSOR: u8 = 37;
 const BASELINE: u8 = 38;
+const PROJECT: u8 = 39;
+const PROJECT_COUNT: u8 = 40;
+const DEGREES: u8 = 41;
+const RESULTS: u8 = 42;
+const ANNOUNCED_RED: u8 = 43;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -261,7 +266,17 @@ pub(super) fn queue_row(tenant: &TenantId, queue: &QueueName, of: &QueueKey) -> 
         QueueKey::Verdict(position) => key(VERDICT, &position.number().to_be_bytes()),
         QueueKey::Checks(commit) => key(CHECKS, commit.as_str().as_bytes()),
         QueueKey::Webhook(name) => key(WEBHOOK, name.as_str().as_bytes()),
+        QueueKey::Project(name) => key(PROJECT, name.as_str().as_bytes()),
+        QueueKey::ProjectCount => key(PROJECT_COUNT, &[]),
+        QueueKey::Degrees((project, page)) => key(DEGREES, [project.to_be_bytes(), page.to_be_bytes()].as_flattened()),
+        QueueKey::Results(build) => key(RESULTS, build.0.bytes()),
+        QueueKey::AnnouncedRed => key(ANNOUNCED_RED, &[]),
     }
+}
+
+/// The prefix of a queue's projects, ordered by name.
+pub(super) fn projects(tenant: &TenantId, queue: &QueueName) -> Vec<u8> {
+    key(tenant, &[&[PROJECT], queue.as_str().as_bytes(), &[0]])
 }
 
 /// The prefix of the commits of a branch whose ids begin with these digits.

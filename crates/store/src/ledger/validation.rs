@@ -5,7 +5,8 @@ use std::ops::Bound;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Row;
 use plimsoll_domain::ledger::validation::{
-    Colour, CommitId, LinePosition, LineVerdict, QueueKey, QueueName, QueueRow, Request, RequestNumber,
+    Colour, CommitId, LinePosition, LineVerdict, ProjectName, ProjectNumber, QueueKey, QueueName, QueueRow, Request,
+    RequestNumber,
 };
 
 use super::{AsOf, Ledger, LedgerError, layout};
@@ -64,6 +65,23 @@ impl Ledger {
             }
         }
         Ok(commits)
+    }
+
+    /// The projects of a queue after a name, in the order of their names.
+    pub fn projects(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+        after: Option<&ProjectName>,
+    ) -> impl Iterator<Item = Result<(ProjectName, ProjectNumber), LedgerError>> {
+        let mut range = KeyRange::prefix(&layout::projects(tenant, queue));
+        if let Some(after) = after {
+            range.start = Bound::Excluded(layout::queue_row(tenant, queue, &QueueKey::Project(after.clone())));
+        }
+        self.scan_rows(tenant, (range, Direction::Forward), |row| match row {
+            Row::Validation(_, QueueRow::Project(name, number)) => Some((name, number)),
+            _ => None,
+        })
     }
 
     fn queue_rows(&self, tenant: &TenantId, range: KeyRange) -> impl Iterator<Item = Result<QueueRow, LedgerError>> {

@@ -12,6 +12,7 @@ mod ledger;
 mod overview;
 mod packages;
 mod produced_ref;
+mod projects;
 mod reports;
 mod repositories;
 mod rollout;
@@ -45,6 +46,7 @@ pub use packages::{
     Package, PackageFile, PackageFileLine, PackageFilePage, PackageManifest, PackagePage, PackageRetention,
     PackageStatus, PostPackage, PostPackageFile, PostUpload, Upload,
 };
+pub use projects::{AttemptResults, BuildResults, ProjectVerdict, ProjectVerdictPage, ResultsSummary};
 pub use reports::{BacklogStatus, SourceStatus, VerdictReport};
 pub use repositories::{Repository, RepositoryPage};
 pub use rollout::{

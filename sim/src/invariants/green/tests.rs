@@ -46,7 +46,14 @@ fn violations(change: impl FnOnce(&mut QueueHistory)) -> Vec<String> {
     let queue = json!({
         "name": "q", "branch": "main", "runner": "fake", "max_concurrent": 1, "paused": false, "building": [], "waiting": [],
     });
-    let copy = QueueCopy { node: 1, queue: from_value(queue).unwrap(), requests: BTreeMap::new(), commits: Vec::new() };
+    let copy = QueueCopy {
+        read_at: Duration::ZERO,
+        projects: BTreeMap::new(),
+        node: 1,
+        queue: from_value(queue).unwrap(),
+        requests: BTreeMap::new(),
+        commits: Vec::new(),
+    };
     let mut history = QueueHistory { name: "q", slots: 1, copies: vec![copy], ..QueueHistory::default() };
     validate(&mut history, "a", &[Succeeded]);
     validate(&mut history, "b", &[Failed, Succeeded]);

@@ -1,5 +1,6 @@
 //! Waits until the validation queues have settled, and records what each node shows of them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use plimsoll_wire::http::v1::ValidationRequest;
@@ -7,6 +8,7 @@ use serde_json::from_value;
 use tokio::time::sleep;
 
 use super::Judge;
+use crate::history::projects::PROJECTS;
 use crate::history::validation::{QueueCopy, QueueHistory};
 use crate::invariants::green;
 use crate::validation::{Queues, SimulatedQueue};
@@ -42,7 +44,6 @@ impl Judge {
     async fn history_with_copies(&self, queue: &SimulatedQueue) -> anyhow::Result<QueueHistory> {
         let (begun_at, mut copies) = (now(), Vec::new());
         for node in self.nodes() {
-            self.catch_up(node).await?;
             copies.push(self.queue_at(node, &queue.path()).await?);
         }
         let mut history = QueueHistory { copies, ..queue.history().clone() };
@@ -51,10 +52,21 @@ impl Judge {
     }
 
     async fn queue_at(&self, node: u8, path: &str) -> anyhow::Result<QueueCopy> {
+        let read_at = now();
+        self.catch_up(node).await?;
+        let mut projects = BTreeMap::new();
+        for project in PROJECTS {
+            let queue = self.got(node, &format!("{path}?project={project}")).await?;
+            let line = self.got(node, &format!("{path}/commits?project={project}&limit=1000")).await?;
+            let last_green = queue["last_green"]["commit"].as_str().map(str::to_owned);
+            projects.insert(project, (last_green, from_value(line["items"].clone())?));
+        }
         let requests: Vec<ValidationRequest> =
             from_value(self.listed(node, &format!("{path}/requests")).await?.into())?;
         Ok(QueueCopy {
             node,
+            read_at,
+            projects,
             requests: requests.into_iter().map(|request| (request.number, request)).collect(),
             commits: from_value(self.listed(node, &format!("{path}/commits")).await?.into())?,
             queue: from_value(self.got(node, path).await?)?,

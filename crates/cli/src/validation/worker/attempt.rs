@@ -10,16 +10,16 @@ use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{Assignment, FinishAttempt, ValidationRequest};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{AttemptOutcome, CommitId, Error};
-use plimsoll_node::config::{SETTINGS, Setting};
-use plimsoll_scm::{Checkout, REMOVED_VARIABLES, ScmError};
+use plimsoll_scm::{Checkout, ScmError};
 use rustix::io::Errno;
 use serde_json::json;
-use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
+use super::build_command::{build_command, is_path};
 use super::heartbeat::Heartbeat;
 use super::output::{CHUNK_BYTES_MAX, KEPT_BYTES_MAX, Output};
 use super::process_group::ProcessGroup;
+use super::project_results::ProjectResults;
 use super::{Worker, outage};
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -39,6 +39,8 @@ pub(super) struct Attempt<'a, 'worker> {
     secret: &'a str,
     output: Output,
     heartbeat: Heartbeat<'a>,
+    /// Set once the command has exited by itself. One that was cut short may have written a part of its results.
+    results: Option<ProjectResults<'a>>,
 }
 
 /// How an attempt has ended.
@@ -51,7 +53,7 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     pub(super) fn new(worker: &'a mut Worker<'worker>, assignment: &'a Assignment, secret: &'a str) -> Self {
         let output = Output::default();
         let heartbeat = Heartbeat::new(worker.client, assignment, secret, output.clone());
-        Self { worker, assignment, secret, output, heartbeat }
+        Self { worker, assignment, secret, output, heartbeat, results: None }
     }
 
     /// Returns when the nodes have the outcome.
@@ -60,7 +62,11 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let name = format!("{} (request {request}, attempt {attempt})", short(head));
         self.worker.printer.remark(format!("plimsoll: building {name}"));
         let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
-        let state = self.report(&ending, &format!("report the outcome of {name}")).await?.state;
+        if let Some(results) = &mut self.results {
+            self.heartbeat.during(results.send_early()).await;
+        }
+        let ValidationRequest { state, degree, .. } =
+            self.report(&ending, &format!("report the outcome of {name}")).await?;
         let outcome = ending.outcome.name();
         let detail = &ending.detail;
         let value = json!({
@@ -69,6 +75,9 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         });
         self.worker.printer.answer(&value, || format!("{name} {}: {detail}", outcome.replace('_', " ")))?;
         self.worker.printer.flush()?;
+        if let Some(results) = self.results {
+            results.complete(self.worker, degree.is_some()).await;
+        }
         Ok(ending)
     }
 
@@ -101,11 +110,18 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         self.heartbeat.announce_start();
         let ending = self.supervise(&mut group).await;
         self.heartbeat.during(group.terminate()).await;
+        if let Ok(Ending { outcome: AttemptOutcome::Succeeded | AttemptOutcome::Failed, .. }) = ending {
+            self.results = Some(ProjectResults::of_build(self.worker, self.assignment, self.secret));
+        }
         ending
     }
 
     /// A commit is red if the command is one of its files, and it has broken or removed that file.
     async fn start(&self, checkout: &Checkout) -> Result<ProcessGroup, Ending> {
+        let work_tree = &self.worker.work_tree;
+        work_tree.remove_results().map_err(|error| {
+            Ending::without_build(false, format!("cannot remove {}: {error}", work_tree.results_file().display()))
+        })?;
         let program = Path::new(&self.worker.arguments.command[0]);
         let error = match self.spawn(program) {
             Ok(group) => return Ok(group),
@@ -124,25 +140,8 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     }
 
     fn spawn(&self, program: &Path) -> io::Result<ProcessGroup> {
-        let folder = &self.worker.work_tree.path;
-        let assignment = self.assignment;
-        // Platforms differ in whether a relative path begins at the old working directory or at the new one.
-        let mut command = Command::new(if is_path(program) { folder.join(program) } else { program.into() });
-        command
-            .args(&self.worker.arguments.command[1..])
-            .current_dir(folder)
-            .env("PWD", folder)
-            .env("STOVEPIPE_HEAD_URI", &assignment.head)
-            .env("STOVEPIPE_BASE_URI", assignment.base.as_deref().unwrap_or_default())
-            .env("STOVEPIPE_QUEUE", &assignment.queue)
-            .env("STOVEPIPE_METADATA", json!(assignment.metadata).to_string())
-            .env_remove("PLIMSOLL_TOKEN")
-            .env_remove("GIT_DIR");
-        // A setting without a flag is a secret, which a worker inherits if it shares a shell with a node.
-        let secrets = SETTINGS.iter().filter(|setting| !setting.has_flag).map(Setting::variable);
-        for name in secrets.chain(REMOVED_VARIABLES.map(str::to_owned)) {
-            command.env_remove(name);
-        }
+        let mut command = build_command(program, &self.worker.work_tree, self.assignment);
+        command.args(&self.worker.arguments.command[1..]);
         let output = self.output.clone();
         let notices = self.worker.printer.notices();
         ProcessGroup::spawn(command, move |pipe| output.capture(pipe, |text| notices.echo(text)))
@@ -201,11 +200,6 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
             }
         }
     }
-}
-
-/// Whether a program is not looked for in the `PATH`.
-fn is_path(program: &Path) -> bool {
-    program.as_os_str().as_encoded_bytes().contains(&b'/')
 }
 
 async fn check_out(checkout: &Checkout, assignment: &Assignment, printer: &mut Printer) -> anyhow::Result<()> {

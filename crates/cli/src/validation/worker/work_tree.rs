@@ -4,7 +4,7 @@
 //! fetched, and there are never more folders than workers have run at once.
 
 use std::env;
-use std::fs::{DirBuilder, File, TryLockError};
+use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -37,6 +37,22 @@ impl WorkTree {
         Self::lock_first_free(&parent, &folder_name(queue)).map_err(|error| Failure::Config {
             detail: format!("cannot create a work tree in {}: {error}; choose another --dir", parent.display()),
         })
+    }
+
+    /// The file for the results of a build. It is beside the checkout, where no commit can bring one, and `git status` does not show it.
+    pub(super) fn results_file(&self) -> PathBuf {
+        self.path.with_extension("results.json")
+    }
+
+    /// Removes what an earlier build has left there. Docker makes a folder of a mounted file that does not exist.
+    pub(super) fn remove_results(&self) -> io::Result<()> {
+        let path = self.results_file();
+        match fs::symlink_metadata(&path) {
+            Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+            Ok(_) => fs::remove_file(path),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     fn lock_first_free(parent: &Path, name: &str) -> io::Result<Self> {

@@ -3,7 +3,8 @@
 use super::attempt::{AttemptEnd, Run};
 use super::checks::CheckResult;
 use super::commit::{Colour, Commit};
-use super::names::{CommitId, Label, LinePosition, Mark, QueueName, RequestNumber};
+use super::names::{CommitId, Label, LinePosition, Mark, ProjectName, QueueName, RequestNumber};
+use super::projects::{NewResults, ProjectTurns};
 use super::queue::Promotion;
 use crate::digester::Digester;
 use crate::ledger::numbers::Sequence;
@@ -11,6 +12,9 @@ use crate::ledger::text::Digest;
 
 /// The usual size of a queue with two requests in an event.
 const EVENT_BYTES_USUAL: usize = 2 << 10;
+
+/// The size of a project's number and degree in an event.
+const DEGREE_BYTES_MAX: usize = 12;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
@@ -65,6 +69,12 @@ pub enum Action {
         /// `checks` of the configuration.
         required: Vec<Label>,
     },
+    /// Gives numbers to those of the projects that have none.
+    AddProjects(Vec<ProjectName>),
+    /// Records what a build has reported about projects. It counts while that build gives its commit a red verdict.
+    RecordResults(NewResults),
+    /// Tells webhooks that projects have turned red or green.
+    AnnounceProjects(ProjectTurns),
     /// Cancels all requests that wait or build, as the queue takes reports now.
     CancelBuilds,
     /// Records why the branch cannot be read, or that it can be read again.
@@ -112,6 +122,8 @@ impl Command {
         let further_bytes = match &self.action {
             Action::UpdateLine { update, .. } => update.commits.iter().map(Commit::event_bytes).sum(),
             Action::Report { required, .. } => required.len() * 2 * Label::BYTES_MAX,
+            Action::AddProjects(names) => names.iter().map(|name| name.as_str().len() + 2).sum(),
+            Action::RecordResults(results) => results.degrees.len() * DEGREE_BYTES_MAX,
             _ => 0,
         };
         EVENT_BYTES_USUAL + further_bytes

@@ -52,7 +52,11 @@ impl Colour {
         }
     }
 
-    /// How broken the commit is, from 0 to 1.
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Green, Self::Red].into_iter().find(|colour| colour.name() == name)
+    }
+
+    /// How broken the commit is, unless it has results for projects.
     pub const fn degree(self) -> f64 {
         match self {
             Self::Green => 0.0,

@@ -2,7 +2,8 @@
 
 use super::checks::Checks;
 use super::command::LineUpdate;
-use super::names::{CommitId, Label, QueueName, RequestNumber};
+use super::names::{CommitId, Label, ProjectName, QueueName, RequestNumber};
+use super::projects::{Degree, ProjectNumber, ProjectTurns, Results};
 use super::queue::Queue;
 use super::request::Request;
 use crate::ledger::numbers::Sequence;
@@ -36,6 +37,12 @@ pub enum Cause {
     AttemptFinished,
     /// The team's own CI has reported on this commit, which has these results now.
     CheckReported(CommitId, Checks),
+    /// These projects get the next numbers.
+    ProjectsAdded(Vec<ProjectName>),
+    /// A build has reported on projects, and lists these with another degree than they were last listed with.
+    ResultsRecorded(Results, Vec<(ProjectNumber, Degree)>),
+    /// Webhooks report this, as they do notices.
+    ProjectsTurned(ProjectTurns),
     /// Reading the branch has failed, or works again.
     SourceReported,
     /// The promoted ref was moved, or that has failed.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::commit::{CommitRequests, LineVerdict};
 use super::event::{Cause, Event};
 use super::line;
+use super::projects::recording;
 use super::queue_state::QueueState;
 use super::row::{QueueKey, QueueRow};
 use crate::ledger::rows::{Change, Key, Row, Rows};
@@ -19,6 +20,9 @@ pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Res
     put(QueueRow::Queue(event.queue.clone()));
     if let Cause::WebhookAdvanced(webhook, up_to) = &event.cause {
         put(QueueRow::Webhook(webhook.clone(), *up_to));
+    }
+    for row in recording::rows(&state, &event.cause)? {
+        put(row);
     }
     for request in &event.requests {
         let commit = &request.commit;

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use super::attempt::AttemptOutcome;
 use super::commit::Colour;
 use super::names::LinePosition;
+use super::projects::Degree;
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
@@ -38,7 +39,14 @@ pub(in crate::ledger) fn check(state: &QueueState<'_, impl Rows<Error = Infallib
             let newest = if indexed.verdict.colour == Colour::Green { queue.last_green } else { queue.last_validated };
             assert!(newest.is_some_and(|newest| newest.position >= indexed.position), "the queue overlooks {row:?}");
         }
-        QueueRow::Webhook(..) | QueueRow::Checks(..) => {}
+        QueueRow::Project(_, project) | QueueRow::Degrees((project, _), _) => {
+            assert!(state.project_count().is_ok_and(|count| *project < count), "{row:?} is not counted");
+        }
+        QueueRow::Results(results) => {
+            let is_broken = |project: &_| state.listed_degree(*project, results.recorded_by) != Ok(Degree::GREEN);
+            assert_eq!(results.listed.iter().filter(is_broken).count(), results.broken as usize, "{row:?}");
+        }
+        QueueRow::Webhook(..) | QueueRow::Checks(..) | QueueRow::ProjectCount(_) | QueueRow::AnnouncedRed(_) => {}
     }
 }
 

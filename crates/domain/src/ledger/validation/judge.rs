@@ -4,6 +4,7 @@ use super::attempt::{Attempt, AttemptEnd};
 use super::command::{Action, AttemptId, Command};
 use super::event::Cause;
 use super::names::{CommitId, Label};
+use super::projects::recording;
 use super::queue::{Queue, SLOTS_MAX, WAITING_MAX};
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
@@ -58,13 +59,15 @@ pub(in crate::ledger) fn judge<State: Rows>(
             external::record(&mut scheduler, &commit, &before, &checks)?;
             event(scheduler, Cause::CheckReported(commit, checks))
         }
+        Action::AddProjects(names) => event_if_any(scheduler, recording::add_projects(&state, names)?),
+        Action::RecordResults(results) => {
+            event_if_any(scheduler, recording::record_results(&state, results, sequence, times.event)?)
+        }
+        Action::AnnounceProjects(turns) => event_if_any(scheduler, recording::announce(&state, turns)?),
         Action::CancelBuilds => {
             external::cancel_builds(&mut scheduler)?;
-            if scheduler.has_changed_requests() {
-                event(scheduler, Cause::Configured)
-            } else {
-                Ok(unchanged(&scheduler))
-            }
+            let cause = scheduler.has_changed_requests().then_some(Cause::Configured);
+            event_if_any(scheduler, cause)
         }
         Action::ReportSource(source_error) => {
             replace(scheduler, Queue { source_error, ..queue }, Cause::SourceReported)
@@ -212,6 +215,13 @@ fn replace<State: Rows>(
 
 const fn unchanged<State>(scheduler: &Scheduler<'_, State>) -> Ruling {
     Ruling::AlreadyDone(scheduler.queue.changed_by)
+}
+
+fn event_if_any<State: Rows>(scheduler: Scheduler<'_, State>, cause: Option<Cause>) -> Result<Ruling, State::Error> {
+    match cause {
+        Some(cause) => event(scheduler, cause),
+        None => Ok(unchanged(&scheduler)),
+    }
 }
 
 fn event<State: Rows>(scheduler: Scheduler<'_, State>, cause: Cause) -> Result<Ruling, State::Error> {

@@ -17,6 +17,11 @@ text_newtype! {
     QueueName, 255, check_plain
 }
 
+text_newtype! {
+    /// The name of a project of a monorepo, such as `checkout`: 1 to 255 bytes, no control characters.
+    ProjectName, 255, check_plain
+}
+
 count_newtype! {
     /// The number of a request within its queue: 1, 2, 3 and so on, with a gap where an epoch begins.
     RequestNumber

@@ -1,8 +1,10 @@
 //! Typed reads of the rows of one queue.
 
+use super::attempt::AttemptOutcome;
 use super::checks::Checks;
-use super::commit::{Commit, CommitRequests, LineVerdict, Location};
-use super::names::{CommitId, Label, LinePosition, QueueName, RequestNumber};
+use super::commit::{Colour, Commit, CommitRequests, LineVerdict, Location, Verdict};
+use super::names::{CommitId, Label, LinePosition, ProjectName, QueueName, RequestNumber};
+use super::projects::{BuildId, Degree, DegreeLog, ProjectNumber, ProjectSet, Results};
 use super::queue::Queue;
 use super::request::Request;
 use super::row::{QueueKey, QueueRow};
@@ -82,5 +84,78 @@ impl<State: Rows> QueueState<'_, State> {
     /// The last event that a webhook is done with.
     pub fn webhook(&self, name: &Label) -> Result<Option<Sequence>, State::Error> {
         read!(self, Webhook(name.clone()))
+    }
+}
+
+/// The rows of projects.
+impl<State: Rows> QueueState<'_, State> {
+    /// `None` if no results have listed the name.
+    pub fn project(&self, name: &ProjectName) -> Result<Option<ProjectNumber>, State::Error> {
+        read!(self, Project(name.clone()))
+    }
+
+    pub fn project_count(&self) -> Result<u32, State::Error> {
+        read!(self, ProjectCount).map(Option::unwrap_or_default)
+    }
+
+    pub fn announced_red(&self) -> Result<ProjectSet, State::Error> {
+        read!(self, AnnouncedRed).map(Option::unwrap_or_default)
+    }
+
+    pub fn results(&self, build: BuildId) -> Result<Option<Results>, State::Error> {
+        read!(self, Results(build))
+    }
+
+    /// The results of the build that gave a request its verdict. Where jobs report, that is the commit's newest report of this colour.
+    pub fn results_of(&self, request: &Request) -> Result<Option<Results>, State::Error> {
+        let Some((verdict, last)) = request.verdict().zip(request.attempts.last()) else { return Ok(None) };
+        // Only a reported verdict has had no slot.
+        if request.admitted_at.is_some() {
+            return self.results(BuildId::of_attempt(last.mark));
+        }
+        let checks = self.checks(&request.commit)?.unwrap_or_default();
+        let report = checks.results.iter().find(|result| result.is_whole_verdict() && result.colour == verdict.colour);
+        report.map_or(Ok(None), |report| self.results(BuildId::of_report(&request.commit, report)))
+    }
+
+    /// Results do not matter for a green verdict: it holds for every project.
+    pub fn results_if_red(&self, verdict: Verdict) -> Result<Option<Results>, State::Error> {
+        match verdict.colour {
+            Colour::Green => Ok(None),
+            Colour::Red => self.results_of(&self.known_request(verdict.request)?),
+        }
+    }
+
+    /// How broken the repository is.
+    pub fn degree(&self, verdict: Verdict) -> Result<f64, State::Error> {
+        Ok(self.results_if_red(verdict)?.and_then(|results| results.broken_share()).unwrap_or(verdict.colour.degree()))
+    }
+
+    /// Whether a red build of a request that was repeated has listed a project as broken.
+    pub fn was_broken_at_first(&self, request: &Request, project: ProjectNumber) -> Result<bool, State::Error> {
+        let mut repeated = request.attempts.iter().rev().skip(1);
+        let first = repeated.find(|attempt| attempt.outcome().and_then(AttemptOutcome::colour).is_some());
+        let results = first.map_or(Ok(None), |first| self.results(BuildId::of_attempt(first.mark)))?;
+        let Some(results) = results.filter(|results| results.listed.contains(project)) else { return Ok(false) };
+        Ok(self.listed_degree(project, results.recorded_by)? != Degree::GREEN)
+    }
+
+    /// The degree with which a project was last listed, as of an event.
+    pub(super) fn listed_degree(&self, project: ProjectNumber, as_of: Sequence) -> Result<Degree, State::Error> {
+        Ok(self.degree_log(project, as_of)?.as_of(as_of))
+    }
+
+    /// The latest pages of a project's log as one, back to an event.
+    pub(super) fn degree_log(&self, project: ProjectNumber, since: Sequence) -> Result<DegreeLog, State::Error> {
+        let mut log = read!(self, Degrees((project, 0)))?.unwrap_or_default();
+        let mut later = Vec::new();
+        while !log.covers(since) {
+            later.push(log.changes);
+            let earlier = read!(self, Degrees((project, log.earlier_pages)))?;
+            let earlier = earlier.filter(|earlier| earlier.earlier_pages < log.earlier_pages);
+            log = earlier.ok_or_else(|| self.tenant.damaged("a page of a project's degrees is missing"))?;
+        }
+        log.changes.extend(later.into_iter().rev().flatten());
+        Ok(log)
     }
 }

@@ -2,7 +2,8 @@
 
 use super::checks::Checks;
 use super::commit::{Commit, CommitRequests, LineVerdict, Location};
-use super::names::{CommitId, Label, LinePosition, RequestNumber};
+use super::names::{CommitId, Label, LinePosition, ProjectName, RequestNumber};
+use super::projects::{BuildId, DegreeLog, DegreePage, ProjectNumber, ProjectSet, Results};
 use super::queue::Queue;
 use super::request::Request;
 use crate::ledger::numbers::Sequence;
@@ -22,6 +23,13 @@ pub enum QueueKey {
     Webhook(Label),
     /// The results that were reported for a commit.
     Checks(CommitId),
+    /// The number of a project.
+    Project(ProjectName),
+    ProjectCount,
+    Degrees(DegreePage),
+    Results(BuildId),
+    /// The projects that webhooks know to be red.
+    AnnouncedRed,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +42,11 @@ pub enum QueueRow {
     Verdict(LineVerdict),
     Webhook(Label, Sequence),
     Checks(CommitId, Checks),
+    Project(ProjectName, ProjectNumber),
+    ProjectCount(u32),
+    Degrees(DegreePage, DegreeLog),
+    Results(Results),
+    AnnouncedRed(ProjectSet),
 }
 
 impl QueueRow {
@@ -47,6 +60,11 @@ impl QueueRow {
             Self::Verdict(verdict) => QueueKey::Verdict(verdict.position),
             Self::Webhook(name, _) => QueueKey::Webhook(name.clone()),
             Self::Checks(commit, _) => QueueKey::Checks(commit.clone()),
+            Self::Project(name, _) => QueueKey::Project(name.clone()),
+            Self::ProjectCount(_) => QueueKey::ProjectCount,
+            Self::Degrees(page, _) => QueueKey::Degrees(*page),
+            Self::Results(results) => QueueKey::Results(results.build),
+            Self::AnnouncedRed(_) => QueueKey::AnnouncedRed,
         }
     }
 }

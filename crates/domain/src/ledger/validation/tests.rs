@@ -2,6 +2,8 @@
 
 mod cases;
 mod laws;
+mod project_laws;
+mod projects;
 mod reports;
 
 use std::time::Duration;
@@ -81,10 +83,15 @@ impl Trunk {
         self.submit(Action::UpdateLine { expected, update: LineUpdate { keep, commits } }).unwrap();
     }
 
-    /// Makes these commits the branch, oldest first, and ingests the last one.
-    fn push(&mut self, line: &str) -> u64 {
+    /// Makes these commits the branch, oldest first.
+    fn move_branch(&mut self, line: &str) {
         let kept: Vec<_> = line.chars().map_while(|letter| self.read().position(&id(letter)).unwrap()).collect();
         self.update_line(kept.last().copied(), line.chars().skip(kept.len()).map(commit).collect());
+    }
+
+    /// The same, and ingests the last one.
+    fn push(&mut self, line: &str) -> u64 {
+        self.move_branch(line);
         self.ingest()
     }
 

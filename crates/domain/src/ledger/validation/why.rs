@@ -6,6 +6,7 @@ use super::attempt::Attempt;
 use super::checks::Checks;
 use super::commit::{Colour, LineVerdict};
 use super::names::{CommitId, Label};
+use super::projects::{Degree, ProjectVerdicts, Results};
 use super::queue::Queue;
 use super::queue_state::QueueState;
 use super::request::{Request, RequestState};
@@ -52,6 +53,8 @@ pub enum Reason {
     Green,
     /// Its build failed twice, or was reported to have failed.
     Failed,
+    /// The repository is red, and its results give the project no verdict.
+    NoProjectVerdict,
     Cancelled,
     /// Too many attempts ended without a result.
     GivenUp,
@@ -71,18 +74,20 @@ impl Reason {
             Self::Building => "building",
             Self::Green => "green",
             Self::Failed => "failed",
+            Self::NoProjectVerdict => "no_project_verdict",
             Self::Cancelled => "cancelled",
             Self::GivenUp => "given_up",
         }
     }
 }
 
-/// Explains a commit. `green` is the earliest green commit that contains it.
+/// Explains a commit, for the repository or for one project. `green` is the earliest green commit that contains it.
 pub fn why<State: Rows>(
     state: &QueueState<'_, State>,
     builder: Builder<'_>,
     commit: &CommitId,
     green: Option<&LineVerdict>,
+    project: Option<&ProjectVerdicts<'_>>,
 ) -> Result<Why, State::Error> {
     let queue = state.queue()?.unwrap_or_default();
     let location = state.location(commit)?;
@@ -96,7 +101,8 @@ pub fn why<State: Rows>(
         return Ok(Why { reason: Reason::NotOnBranch, sentence: format!("{} {cause}.", commit.short()), request });
     };
     let request = state.latest_request(&on_line.id)?;
-    let (reason, predicate) = describe(state, &queue, builder, &on_line.id)?;
+    let describe = |commit| with_results(state, commit, project, describe(state, &queue, builder, commit)?);
+    let (reason, predicate) = describe(&on_line.id)?;
     let has_no_build = matches!(reason, Reason::NeverIngested | Reason::Superseded | Reason::WaitingForReport);
     let mut sentence = if on_line.id == *commit {
         format!("{} {predicate}", commit.short())
@@ -105,10 +111,11 @@ pub fn why<State: Rows>(
     };
     match (green, queue.head()) {
         (Some(green), _) if green.commit != on_line.id => {
-            let _ = write!(sentence, "; {} contains it and is green", green.commit.short());
+            let scope = project.map(|project| format!(" for {}", project.name)).unwrap_or_default();
+            let _ = write!(sentence, "; {} contains it and is green{scope}", green.commit.short());
         }
         (None, Some(head)) if *head != on_line.id && has_no_build => {
-            let (_, predicate) = describe(state, &queue, builder, head)?;
+            let (_, predicate) = describe(head)?;
             let _ = write!(sentence, "; the head {} contains it and {predicate}", head.short());
         }
         _ => {}
@@ -133,6 +140,60 @@ fn describe<State: Rows>(
         }
     }
     describe_request(state, queue, state.latest_request(commit)?.as_ref())
+}
+
+/// Adds what the results of a red build say to the state of its commit.
+fn with_results<State: Rows>(
+    state: &QueueState<'_, State>,
+    commit: &CommitId,
+    project: Option<&ProjectVerdicts<'_>>,
+    (reason, predicate): (Reason, String),
+) -> Result<(Reason, String), State::Error> {
+    let Some(verdict) = state.commit_requests(commit)?.and_then(|requests| requests.verdict) else {
+        return Ok((reason, predicate));
+    };
+    let request = state.known_request(verdict.request)?;
+    let results = state.results_of(&request)?;
+    let Some(project) = project.filter(|_| verdict.colour == Colour::Red) else {
+        let addition = match results {
+            Some(Results { error: Some(error), .. }) => format!("; its results cannot be read: {error}"),
+            Some(Results { broken, listed, .. }) if reason == Reason::Failed => {
+                format!("; broken projects: {broken} of the {} in its results", listed.count())
+            }
+            _ => String::new(),
+        };
+        return Ok((reason, predicate + &addition));
+    };
+    let name = project.name;
+    let base =
+        results.as_ref().filter(|results| !project.is_listed_in(results)).and_then(|results| results.base.as_ref());
+    let inherited = base.map(|base| format!(", which is unaffected since {}", base.short())).unwrap_or_default();
+    Ok(match project.degree(commit) {
+        Some(Degree::GREEN) => {
+            let is_flaky = project.number.map_or(Ok(false), |number| state.was_broken_at_first(&request, number))?;
+            let flaky =
+                if is_flaky { format!("; {name} is flaky: it was broken in the first build") } else { String::new() };
+            (Reason::Green, format!("is green for {name}{inherited}, although the repository is red{flaky}"))
+        }
+        // A forced build may still change the verdict.
+        _ if reason != Reason::Failed => (reason, predicate),
+        Some(degree) => (reason, format!("is red for {name}{inherited}, with the degree {}", degree.get())),
+        None => {
+            (Reason::NoProjectVerdict, format!("is red, and has no verdict for {name}: {}", lack(results.as_ref())))
+        }
+    })
+}
+
+/// Why the results of a red build give a project no verdict.
+fn lack(results: Option<&Results>) -> String {
+    match results {
+        None => "its build has reported no results so far".to_owned(),
+        Some(Results { error: Some(error), .. }) => format!("its results cannot be read: {error}"),
+        Some(Results { base: Some(base), .. }) => {
+            format!("its results leave the project out, and their base {} has no verdict for it", base.short())
+        }
+        Some(_) => r#"its results leave the project out, and lack either "others": "unaffected" or a base"#.to_owned(),
+    }
 }
 
 fn describe_checks(checks: &Checks) -> (Reason, String) {

@@ -6,19 +6,25 @@
 
 use std::time::Duration;
 
+use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{
-    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, Label, Request, Run,
+    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Colour, Label, Request, Run,
 };
 use plimsoll_domain::planted::{self, Bug};
-use tokio::time::{Instant, sleep};
+use plimsoll_wire::http::v1::BuildResults;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::validation::error::QueueError;
 use crate::validation::logs;
-use crate::validation::queue_handle::QueueHandle;
+use crate::validation::queue_handle::{QueueHandle, RETRY_PAUSE, own_actor};
+use crate::validation::results::{self, Origin};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
 /// How often in a row a call is tried at least. One error at the deadline must not cost a verdict.
 const TRIES_MIN: usize = 3;
+
+/// How long a red verdict waits for the results of its run.
+const RESULTS_TIME_MAX: Duration = Duration::from_mins(2);
 
 /// Starts the next attempt of a request, or continues its open one.
 pub(super) async fn run(queue: &QueueHandle, runner: &dyn Runner, mut request: Request) -> Result<(), QueueError> {
@@ -102,7 +108,13 @@ impl RemoteBuild<'_> {
 
     async fn follow(&self, run: &Run, attempt: &Attempt) -> Result<(), QueueError> {
         match self.poll(run, attempt).await? {
-            Polled::Ended(end) => self.finish(self.with_log(run, end).await).await,
+            Polled::Ended(end) => {
+                // Before the outcome, because the next leader continues only attempts that are open.
+                if let Some(file) = self.fetch_results(run, end.outcome).await {
+                    self.record_results(&file).await;
+                }
+                self.finish(self.with_log(run, end).await).await
+            }
             Polled::Overdue(end) => {
                 // In the other order, the next leader could take the cancellation for a user's, and a timeout would not be red.
                 self.finish(self.with_log(run, end).await).await?;
@@ -149,6 +161,32 @@ impl RemoteBuild<'_> {
         };
         let detail = format!("{state} after {} s", self.queue.settings.deadline.as_secs());
         Ok(Polled::Overdue(AttemptEnd::new(outcome, &detail)))
+    }
+
+    async fn fetch_results(&self, run: &Run, outcome: AttemptOutcome) -> Option<BuildResults> {
+        let fetch = || self.runner.results(&self.build, run);
+        // A green run only brings the names of projects, which are not worth a delay.
+        if outcome.colour()? == Colour::Green {
+            return fetch().await.ok()?;
+        }
+        let cause = match timeout(RESULTS_TIME_MAX, self.retry(Instant::now(), fetch)).await {
+            Ok(Ok(file)) => return file,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("it was slow or rate limited for {} s", RESULTS_TIME_MAX.as_secs()),
+        };
+        Some(BuildResults::Error(format!("the CI system did not deliver them: {cause}")))
+    }
+
+    async fn record_results(&self, file: &BuildResults) {
+        let Build { queue, mark, head, base, .. } = &self.build;
+        let origin = Origin { build: BuildId::of_attempt(*mark), commit: head, base: base.as_ref() };
+        while let Err(error) = results::record(self.queue, &own_actor(), &origin, file).await {
+            tracing::warn!(%queue, commit = %head, %error, "cannot record the results of a run");
+            if !matches!(error, QueueError::Submit(SubmitError::NoMajority | SubmitError::OutcomeUnknown)) {
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
     }
 
     /// Adds the log of a build that ran. There is one try, because the verdict waits for it.

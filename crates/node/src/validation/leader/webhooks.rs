@@ -63,8 +63,7 @@ async fn follow(queue: &QueueHandle, webhook: &Webhook, node_started_at: UnixNan
             continue;
         };
         let event = queue.event(sequence)?;
-        for notice in &event.notices {
-            let message = queue.read(|state| Message::new(&queue.settings, state, &event, notice)).await?;
+        for message in queue.read(|state| Message::all_of(queue, state, &event)).await? {
             if webhook.options.events.contains(&message.kind) {
                 webhook.deliver(&message).await;
             }

@@ -11,11 +11,11 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
-use super::{QueuePath, SOURCE_RETRY};
+use super::{ForProject, QueuePath, SOURCE_RETRY};
 use crate::app::App;
 use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Query, any_text, parameters};
+use crate::http::extract::{Query, any_text, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
 use crate::http::tagged_reads::TaggedReading;
@@ -31,25 +31,25 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/commits",
-    params(QueuePath, Paging, TaggedReading),
+    params(QueuePath, Paging, ForProject, TaggedReading),
     responses((status = 200, description = "A page of the list, newest first.", body = v1::ValidationCommitPage), OfTaggedRead),
 )]
 pub(super) async fn list_commits(
     app: App,
     reading: TaggedReading,
     path: QueuePath,
-    Query(paging): Query<Paging>,
+    Query((paging, ForProject { project })): Query<(Paging, ForProject)>,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let limit = paging.limit();
     let floor = reading.epochs()?.floor();
     let before = paging.after_number(List::Commits, |_| floor)?;
-    let page = queue.read(|state| {
-        let line = state.queue()?.and_then(|queue| queue.line);
+    let page = queue.read_verdicts(project.as_ref(), |verdicts| {
+        let line = verdicts.state.queue()?.and_then(|queue| queue.line);
         let (first, end) = line.map_or((0, 0), |line| (line.first.number(), line.last.next().number()));
         let mut items = Vec::new();
         for position in (first..end.min(before.unwrap_or(end))).rev().take(limit) {
-            items.extend(views::commit(state, LinePosition::new(position))?);
+            items.extend(views::commit(verdicts, LinePosition::new(position))?);
         }
         let last = items.last().map(|last| last.position).filter(|last| *last > first);
         Ok(v1::ValidationCommitPage { items, next: last.map(|last| page::encode_numbered(List::Commits, last, floor)) })
@@ -70,7 +70,7 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/commits/{commit}",
-    params(QueuePath, CommitPath, TaggedReading),
+    params(QueuePath, CommitPath, ForProject, TaggedReading),
     responses((status = 200, description = "The commit.", body = v1::ValidationCommit), OfTaggedRead),
 )]
 pub(super) async fn get_commit(
@@ -78,11 +78,13 @@ pub(super) async fn get_commit(
     reading: TaggedReading,
     path: QueuePath,
     CommitPath { commit }: CommitPath,
-    _: NoQuery,
+    Query(ForProject { project }): Query<ForProject>,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let commit = resolve(&app, &reading, queue, "commit", &commit).await?;
-    let found = queue.read(|state| state.location(&commit)?.map_or(Ok(None), |at| views::commit(state, at.position)));
+    let found = queue.read_verdicts(project.as_ref(), |verdicts| {
+        verdicts.state.location(&commit)?.map_or(Ok(None), |at| views::commit(verdicts, at.position))
+    });
     reading.tagged(&found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
 }
 
@@ -99,21 +101,19 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/green",
-    params(QueuePath, Contains, TaggedReading),
+    params(QueuePath, Contains, ForProject, TaggedReading),
     responses((status = 200, description = "The green commit, if there is one yet.", body = v1::NearestGreen), OfTaggedRead),
 )]
 pub(super) async fn get_green(
     app: App,
     reading: TaggedReading,
     path: QueuePath,
-    Query(Contains { contains }): Query<Contains>,
+    Query((Contains { contains }, ForProject { project })): Query<(Contains, ForProject)>,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let commit = resolve(&app, &reading, queue, "contains", &contains).await?;
-    let found =
-        queue.read(|state| state.location(&commit)?.map(|at| views::first_green(queue, at.position)).transpose());
-    let green = found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?;
-    reading.tagged(&v1::NearestGreen { green: green.map(|green| views::green(&queue.settings.name, &green)) })
+    let found = queue.read_verdicts(project.as_ref(), |verdicts| views::nearest_green(verdicts, &commit));
+    reading.tagged(&found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
 }
 
 parameters! {
@@ -129,14 +129,14 @@ parameters! {
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}/why",
-    params(QueuePath, Explained, TaggedReading),
+    params(QueuePath, Explained, ForProject, TaggedReading),
     responses((status = 200, description = "The explanation.", body = v1::ValidationWhy), OfTaggedRead),
 )]
 pub(super) async fn get_why(
     app: App,
     reading: TaggedReading,
     path: QueuePath,
-    Query(Explained { commit }): Query<Explained>,
+    Query((Explained { commit }, ForProject { project })): Query<(Explained, ForProject)>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
@@ -145,7 +145,7 @@ pub(super) async fn get_why(
         None => head_of(queue.state().await?).map_err(|error| reading.aged(error))?,
     };
     let queue_path = uri.path().strip_suffix("/why").unwrap_or_default();
-    reading.tagged(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?)
+    reading.tagged(&queue.read_verdicts(project.as_ref(), |verdicts| views::why(verdicts, &commit, queue_path)).await?)
 }
 
 fn head_of(queue: Queue) -> Result<CommitId, ApiError> {

@@ -7,7 +7,7 @@ use http::request::Parts;
 use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
-use super::QueuePath;
+use super::{ForProject, QueuePath};
 use crate::app::App;
 use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
@@ -41,7 +41,7 @@ pub(super) async fn list_queues(
         .collect();
     let mut items = Vec::new();
     for queue in queues.iter().take(limit) {
-        items.push(queue.read(|state| views::queue(queue, state)).await?);
+        items.push(queue.read_verdicts(None, views::queue).await?);
     }
     let next = items.last().filter(|_| queues.len() > limit).map(|last| page::encode(List::Queues, &last.name));
     reading.tagged(&v1::ValidationQueuePage { items, next })
@@ -53,17 +53,17 @@ pub(super) async fn list_queues(
 #[utoipa::path(
     get,
     path = "/validation/queues/{queue}",
-    params(QueuePath, TaggedReading),
+    params(QueuePath, ForProject, TaggedReading),
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfTaggedRead),
 )]
 pub(super) async fn get_queue(
     app: App,
     reading: TaggedReading,
     path: QueuePath,
-    _: NoQuery,
+    Query(ForProject { project }): Query<ForProject>,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
-    reading.tagged(&queue.read(|state| views::queue(queue, state)).await?)
+    reading.tagged(&queue.read_verdicts(project.as_ref(), views::queue).await?)
 }
 
 /// Pause or resume a queue
@@ -92,7 +92,7 @@ pub(super) async fn put_queue(
     let put: v1::PutQueue = writing.receive_json(&head, body).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
-    Ok(json(&queue.read(|state| views::queue(queue, state)).await?))
+    Ok(json(&queue.read_verdicts(None, views::queue).await?))
 }
 
 /// Ingest the head of the branch

@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::Response;
 use http::request::Parts;
-use plimsoll_domain::ledger::validation::{Action, CheckResult, Colour, CommitId, Label};
+use plimsoll_cluster::consensus::SubmitError;
+use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
@@ -19,8 +20,10 @@ use crate::http::extract::NoQuery;
 use crate::http::ledger::Writing;
 use crate::http::response::json;
 use crate::reports::fields::{SenderTime, web_link};
+use crate::validation::error::QueueError;
 use crate::validation::ingest::refresh;
 use crate::validation::queue_handle::QueueHandle;
+use crate::validation::results::{self, Origin, RESULTS_BODY_BYTES_MAX};
 use crate::validation::views;
 
 /// Report the verdict of your own CI
@@ -47,7 +50,7 @@ pub(super) async fn post_report(
     body: Body,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &writing.tenant)?;
-    let report: v1::VerdictReport = writing.receive_json(&head, body).await?;
+    let report: v1::VerdictReport = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
     if !queue.settings.is_external {
         let detail = format!(
             "the queue {} has the runner {}: only one with runner = \"external\" takes reports",
@@ -56,11 +59,7 @@ pub(super) async fn post_report(
         );
         return Err(ApiError::new(Kind::OtherRunner, detail));
     }
-    let colour = match report.colour() {
-        v1::Colour::Green => Colour::Green,
-        v1::Colour::Red => Colour::Red,
-        _ => return Err(invalid("colour", "must be green or red")),
-    };
+    let colour = Colour::parse(&report.colour).ok_or_else(|| invalid("colour", "must be green or red"))?;
     let link = report.link.as_deref().map(link).transpose()?;
     writing.ledger.catch_up_with_latest().await?;
     let commit = commit_on_line(&app, queue, &report.commit).await?;
@@ -70,10 +69,22 @@ pub(super) async fn post_report(
         known.iter().map(|result| result.at.after(Duration::from_nanos(1))).fold(writing.ledger.now(), Ord::max);
     let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival)?.at;
     let result = CheckResult { check: Label::default(), colour, at, id: 0, link };
+    let mut warning = None;
+    // The results come first, so that no reader sees the verdict without them.
+    if let Some(file) = &report.results {
+        let origin = Origin { build: BuildId::of_report(&commit, &result), commit: &commit, base: None };
+        match results::record(queue, &writing.actor, &origin, file).await {
+            Err(QueueError::Submit(error @ SubmitError::UpgradeNeeded)) => {
+                warning = Some(format!("the results for projects were not recorded: {error}"));
+            }
+            recorded => recorded?,
+        }
+    }
     let required = queue.settings.checks.clone();
     writing.submit(queue.command(Action::Report { commit: commit.clone(), result, required })).await?;
     let queue_path = head.uri.path().strip_suffix("/requests").unwrap_or_default();
-    Ok(json(&queue.read(|state| views::why(queue, state, &commit, queue_path)).await?))
+    let why = queue.read_verdicts(None, |verdicts| views::why(verdicts, &commit, queue_path)).await?;
+    Ok(json(&v1::ValidationWhy { warning, ..why }))
 }
 
 fn link(text: &str) -> Result<Label, ApiError> {

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, header};
-use plimsoll_domain::ledger::validation::RequestNumber;
+use plimsoll_domain::ledger::validation::{Colour, ProjectName, RequestNumber};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
@@ -10,11 +10,12 @@ use super::{AttemptPath, QueuePath, RequestPath};
 use crate::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query};
+use crate::http::extract::{NoQuery, Query, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
 use crate::http::response::CACHE_CONTROL;
 use crate::http::tagged_reads::TaggedReading;
+use crate::validation::project_list::Selection;
 use crate::validation::{logs, views};
 
 /// List the requests of a queue
@@ -37,7 +38,8 @@ pub(super) async fn list_requests(
     let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));
-    let items = found.iter().take(limit).map(|request| views::request(name, request)).collect();
+    let items =
+        queue.read(|state| found.iter().take(limit).map(|request| views::request(state, request)).collect()).await?;
     reading.tagged(&v1::ValidationRequestPage { items, next })
 }
 
@@ -57,7 +59,39 @@ pub(super) async fn get_request(
 ) -> Result<Response, ApiError> {
     let queue = path.find(&app, &reading.tenant)?;
     let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
-    reading.tagged(&views::request(&queue.settings.name, &request))
+    reading.tagged(&queue.read(|state| views::request(state, &request)).await?)
+}
+
+parameters! {
+    pub(super) struct OfColour in Query {
+        /// Only the projects that are `green`, or only those that are `red`.
+        #[param(value_type = Option<String>, pattern = "^(green|red)$")]
+        colour: Option<Colour> = |text| Colour::parse(text).ok_or("must be green or red"),
+    }
+}
+
+/// List the verdicts of a request for its projects
+///
+/// Of all projects that any results of the queue have listed, those that have a verdict here: their own, or that of the base.
+#[utoipa::path(
+    get,
+    path = "/validation/queues/{queue}/requests/{request}/projects",
+    params(QueuePath, RequestPath, OfColour, Paging, TaggedReading),
+    responses((status = 200, description = "A page of the list, by name.", body = v1::ProjectVerdictPage), OfTaggedRead),
+)]
+pub(super) async fn list_projects(
+    app: App,
+    reading: TaggedReading,
+    path: QueuePath,
+    RequestPath { request: number }: RequestPath,
+    Query((OfColour { colour }, paging)): Query<(OfColour, Paging)>,
+) -> Result<Response, ApiError> {
+    let queue = path.find(&app, &reading.tenant)?;
+    let after = paging.after(List::Projects, |name| ProjectName::parse(name).ok())?;
+    let selection = Selection { named: Vec::new(), colour, after, limit: paging.limit() };
+    let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
+    let (items, last) = queue.read_with_index(|state, index| selection.page(queue, state, index, &request)).await?;
+    reading.tagged(&v1::ProjectVerdictPage { items, next: last.map(|last| page::encode(List::Projects, &last)) })
 }
 
 /// Read the log of an attempt

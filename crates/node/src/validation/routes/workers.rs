@@ -1,4 +1,4 @@
-//! The three routes of workers: take, renew and finish.
+//! The routes of workers: take, renew, finish, and the results for projects.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
-use serde::de::DeserializeOwned;
 
 use super::{AttemptPath, QueuePath};
 use crate::app::App;
 use crate::http::documented_problems::OfWorker;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{MediaType, NoQuery, Wait, check_media_type, from_json, preferred_wait, read_up_to};
+use crate::http::extract::{NoQuery, Wait, preferred_wait};
 use crate::http::ledger::Writing;
 use crate::http::response::json;
+use crate::validation::results::RESULTS_BODY_BYTES_MAX;
 use crate::validation::views;
 use crate::validation::worker_protocol::{Renewal, Worker};
 
@@ -50,7 +50,7 @@ pub(super) async fn take_attempt(
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let take: v1::TakeAttempt = receive(&mut writing, &head, body).await?;
+    let take: v1::TakeAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
     // An idle worker counts as a request that waits, not as a write.
     writing.permit = Some(app.requests.limits.waits.acquire_for(&writing.tenant)?);
     let worker = worker(&app, &writing, &path, &take.lease)?;
@@ -94,7 +94,7 @@ pub(super) async fn renew_lease(
     head: Parts,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let renew: v1::RenewLease = receive(&mut writing, &head, body).await?;
+    let renew: v1::RenewLease = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
     let worker = worker(&app, &writing, &path, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
@@ -122,7 +122,7 @@ pub(super) async fn finish_attempt(
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let finish: v1::FinishAttempt = receive(&mut writing, &head, body).await?;
+    let finish: v1::FinishAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
     let worker = worker(&app, &writing, &path, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
@@ -131,14 +131,31 @@ pub(super) async fn finish_attempt(
         ));
     };
     worker.finish(attempt.named(), AttemptEnd::new(outcome, &finish.detail), &finish.output).await?;
-    let request = worker.queue.read(|state| state.known_request(attempt.request)).await?;
-    Ok(json(&views::request(&worker.queue.settings.name, &request)))
+    Ok(json(&worker.queue.read(|state| views::request(state, &state.known_request(attempt.request)?)).await?))
 }
 
-async fn receive<Call: DeserializeOwned>(writing: &mut Writing, head: &Parts, body: Body) -> Result<Call, ApiError> {
-    check_media_type(&head.headers, MediaType::Json)?;
-    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &head.headers, body)).await?;
-    from_json(&body)
+/// Report the results of an attempt for projects
+///
+/// Send them before the attempt is finished, or at any time afterwards. The first file that can be read counts.
+#[utoipa::path(
+    post,
+    path = "/validation/queues/{queue}/requests/{request}/attempts/{attempt}/results",
+    params(QueuePath, AttemptPath),
+    request_body = v1::AttemptResults,
+    responses((status = 200, description = "What was recorded.", body = v1::ResultsSummary), OfWorker),
+)]
+pub(super) async fn post_results(
+    app: App,
+    mut writing: Writing,
+    path: QueuePath,
+    attempt: AttemptPath,
+    _: NoQuery,
+    head: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let report: v1::AttemptResults = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
+    let worker = worker(&app, &writing, &path, &report.lease)?;
+    Ok(json(&views::results(&worker.record_results(attempt.named(), &report.results).await?)))
 }
 
 fn worker<'a>(app: &'a App, writing: &'a Writing, path: &QueuePath, secret: &str) -> Result<Worker<'a>, ApiError> {

@@ -3,8 +3,9 @@
 //! A dispatch has no idempotency key, and the API does not show the inputs of a run. So the workflow puts the attempt's mark into its
 //! `run-name`, by which a run is found if no answer has named it.
 //!
-//! `client` sends requests and explains errors. `resources` has GitHub's JSON and its meaning.
+//! `client` sends requests and explains errors. `resources` has GitHub's JSON and its meaning. `artifact` unpacks the results file.
 
+mod artifact;
 mod client;
 mod resources;
 
@@ -22,13 +23,16 @@ use plimsoll_dial::https::Https;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
+use plimsoll_wire::http::v1::BuildResults;
+use plimsoll_wire::results_file::ResultsError;
 use serde_json::json;
 
+use self::artifact::ArtifactPage;
 use self::client::{Call, Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
 use crate::forges::client::api::error_message;
 use crate::forges::github::ApiAddress;
-use crate::http::remote_server::Dialer;
+use crate::http::remote_server::{Dialer, Keep};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
 /// GitHub usually lists a new run within seconds.
@@ -199,9 +203,20 @@ impl Runner for GithubActions {
     /// The log of one job. That of the whole run is a ZIP archive, whose end is of no use.
     async fn log(&self, _: &Build, run: &Run) -> Result<String, RunnerError> {
         let Some(job) = resources::decisive_job(&self.jobs(run).await?) else { return Ok(String::new()) };
-        let tail = self.client.download_tail(&self.path(&format!("jobs/{job}/logs")), OUTPUT_BYTES_MAX).await?;
+        let tail = self.client.download(&self.path(&format!("jobs/{job}/logs")), Keep::Last(OUTPUT_BYTES_MAX)).await?;
         // The log begins with a byte order mark, and its tail may begin within a character.
         Ok(String::from_utf8_lossy(&tail).trim_start_matches(['\u{feff}', char::REPLACEMENT_CHARACTER]).to_owned())
+    }
+
+    async fn results(&self, _: &Build, run: &Run) -> Result<Option<BuildResults>, RunnerError> {
+        let list = self.path(&format!("runs/{}/artifacts?name={}&per_page=100", run.id, artifact::NAME));
+        let page: ArtifactPage = parse(&self.client.send(&list, Call::Get(None)).await?)?;
+        let Some(newest) = page.newest_results() else { return Ok(None) };
+        if newest.size_in_bytes > artifact::BYTES_MAX {
+            return Ok(Some(BuildResults::Error(ResultsError::TooLarge.to_string())));
+        }
+        let path = self.path(&format!("artifacts/{}/zip", newest.id));
+        Ok(Some(artifact::unpack(&self.client.download(&path, Keep::UpTo(artifact::BYTES_MAX)).await?)))
     }
 }
 

@@ -2,13 +2,14 @@
 //!
 //! The events are derived from the request and its attempts. They are only ever appended, so the position of an event serves as its id.
 
-use plimsoll_domain::ledger::validation::{CommitId, QueueName, Request, RequestState};
+use plimsoll_domain::ledger::validation::{CommitId, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 
 use super::proto::history_event::Occurrence;
 use super::proto::history_event_data::Payload;
 use super::proto::{self, HistoryEvent, HistoryEventData, RequestHistory, RequestSummary};
+use super::spelling::Spelling;
 use crate::validation::queue_handle::LocalState;
 
 /// The call has no pages. This many of the longest histories fit into the 4 MiB that clients accept by default.
@@ -18,6 +19,7 @@ const HISTORIES_MAX: usize = 200;
 pub(super) fn histories_of_commit(
     state: &LocalState<'_>,
     commit: &CommitId,
+    spelling: Spelling<'_>,
 ) -> Result<Vec<RequestHistory>, LedgerError> {
     let mut histories = Vec::new();
     let mut next = state.commit_requests(commit)?.map(|requests| requests.latest);
@@ -25,36 +27,47 @@ pub(super) fn histories_of_commit(
         && histories.len() < HISTORIES_MAX
     {
         let request = state.known_request(number)?;
-        histories.push(history(state.name, &request));
+        histories.push(history(state, &request, spelling)?);
         next = request.previous;
     }
     histories.reverse();
     Ok(histories)
 }
 
-pub(super) fn history(queue: &QueueName, request: &Request) -> RequestHistory {
-    let request_id = request.number.id(queue);
-    let mut events = events(request);
+pub(super) fn history(
+    state: &LocalState<'_>,
+    request: &Request,
+    spelling: Spelling<'_>,
+) -> Result<RequestHistory, LedgerError> {
+    let request_id = request.number.id(state.name);
+    let mut events = events(state, request)?;
     for (position, event) in (1..).zip(&mut events) {
         // The padding makes ids sort as texts.
         event.event_id = format!("{request_id}/{position:03}");
     }
-    RequestHistory { request_id, events, request_summary: Some(summary(queue, request)) }
+    let summary = summary(state, request, spelling)?;
+    Ok(RequestHistory { request_id: summary.request_id.clone(), events, request_summary: Some(summary) })
 }
 
-pub(super) fn summary(queue: &QueueName, request: &Request) -> RequestSummary {
-    RequestSummary {
-        request_id: request.number.id(queue),
-        queue: queue.to_string(),
-        change_uri: request.commit.to_string(),
-        base_uri: request.base.as_ref().map(CommitId::to_string).unwrap_or_default(),
+pub(super) fn summary(
+    state: &LocalState<'_>,
+    request: &Request,
+    spelling: Spelling<'_>,
+) -> Result<RequestSummary, LedgerError> {
+    let (listed, broken) =
+        state.results_of(request)?.map_or((0, 0), |results| (results.listed.count(), results.broken));
+    Ok(RequestSummary {
+        request_id: spelling.request(state.name, request.number),
+        queue: state.name.to_string(),
+        change_uri: spelling.commit(&request.commit),
+        base_uri: request.base.as_ref().map(|base| spelling.commit(base)).unwrap_or_default(),
         request_state: state_name(request.state).to_owned(),
         state_updated_at_ms: millis(request.state_since),
         accepted_at_ms: millis(request.accepted_at),
         outcome_reason: request.outcome_reason().unwrap_or_default().to_owned(),
-        project_count: 0,
-        broken_project_count: 0,
-    }
+        project_count: listed.cast_signed(),
+        broken_project_count: broken.cast_signed(),
+    })
 }
 
 /// Unix time in milliseconds.
@@ -62,7 +75,7 @@ pub(super) const fn millis(time: UnixNanos) -> i64 {
     (time.get() / 1_000_000).cast_signed()
 }
 
-fn events(request: &Request) -> Vec<HistoryEvent> {
+fn events(state: &LocalState<'_>, request: &Request) -> Result<Vec<HistoryEvent>, LedgerError> {
     let mut events = vec![state_change(request.accepted_at, RequestState::Accepted)];
     events.extend(request.admitted_at.map(|at| state_change(at, RequestState::Processing)));
     for attempt in &request.attempts {
@@ -80,10 +93,18 @@ fn events(request: &Request) -> Vec<HistoryEvent> {
         });
     }
     if let Some(verdict) = request.verdict() {
-        let fact = proto::HistoryValidationFactData { fact_degree: verdict.colour.degree() };
+        let fact = proto::HistoryValidationFactData { fact_degree: state.degree(verdict)? };
         events.push(event(verdict.at, "validation_fact_recorded", Payload::ValidationFactRecorded(fact)));
     }
-    events
+    if let Some(results) = state.results_of(request)?.filter(|results| results.error.is_none()) {
+        let facts = proto::HistoryProjectFactsData {
+            project_fact_count: results.listed.count().into(),
+            broken_project_fact_count: results.broken.into(),
+        };
+        let at = results.recorded_at.max(request.state_since);
+        events.push(event(at, "project_facts_recorded", Payload::ProjectFactsRecorded(facts)));
+    }
+    Ok(events)
 }
 
 fn state_change(at: UnixNanos, state: RequestState) -> HistoryEvent {

@@ -11,19 +11,28 @@ use tonic::Status;
 
 use super::history::{millis, summary};
 use super::proto::{ListRequest, ListResponse};
+use super::spelling::Spelling;
 use super::status::invalid;
 use crate::validation::QueueSettings;
 use crate::validation::queue_handle::LocalState;
 
 /// Stovepipe's page sizes.
-const PAGE_SIZE_DEFAULT: u64 = 50;
-const PAGE_SIZE_MAX: u64 = 200;
+const PAGE_SIZE_DEFAULT: usize = 50;
+const PAGE_SIZE_MAX: usize = 200;
+
+pub(super) fn page_size(asked: i32) -> Result<usize, Status> {
+    match usize::try_from(asked) {
+        Ok(0) => Ok(PAGE_SIZE_DEFAULT),
+        Ok(size @ 1..=PAGE_SIZE_MAX) => Ok(size),
+        _ => Err(invalid("page_size", format_args!("must be 0 to {PAGE_SIZE_MAX}"))),
+    }
+}
 
 /// The checked arguments of `List`.
 pub(super) struct Listing<'a> {
     queue: &'a QueueSettings,
     accepted_ms: Range<i64>,
-    page_size: u64,
+    page_size: usize,
     /// The last request of the previous page.
     before: Option<RequestNumber>,
 }
@@ -34,11 +43,7 @@ impl<'a> Listing<'a> {
         if accepted_ms.is_empty() {
             return Err(invalid("accepted_at_or_after_ms", "must be less than accepted_before_ms"));
         }
-        let page_size = match u64::try_from(call.page_size) {
-            Ok(0) => PAGE_SIZE_DEFAULT,
-            Ok(size @ 1..=PAGE_SIZE_MAX) => size,
-            _ => return Err(invalid("page_size", format_args!("must be 0 to {PAGE_SIZE_MAX}"))),
-        };
+        let page_size = page_size(call.page_size)?;
         let before = call.page_token.split_once('-').and_then(|(number, _)| RequestNumber::parse(number));
         let listing = Self { queue, accepted_ms, page_size, before };
         if call.page_token != before.map(|number| listing.token(number)).unwrap_or_default() {
@@ -62,11 +67,11 @@ impl<'a> Listing<'a> {
             if millis(request.accepted_at) < self.accepted_ms.start {
                 break;
             }
-            if page.requests.len() as u64 == self.page_size {
+            if page.requests.len() == self.page_size {
                 page.next_page_token = self.token(last);
                 break;
             }
-            page.requests.push(summary(state.name, &request));
+            page.requests.push(summary(state, &request, Spelling::default())?);
             last = request.number;
         }
         Ok(Some(page))

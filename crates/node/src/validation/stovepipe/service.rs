@@ -6,15 +6,18 @@ use async_trait::async_trait;
 use http::{HeaderMap, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Actor;
-use plimsoll_domain::ledger::validation::{CommitId, QueueName, RequestNumber};
+use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::WallClock;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
 use super::history::{histories_of_commit, history, millis};
 use super::listing::Listing;
+use super::projects::ProjectQuery;
 use super::proto::stovepipe_server::Stovepipe;
 use super::proto::{self, QueueEnablement};
+use super::spelling::Spelling;
 use super::status::{invalid, status};
 use crate::app::App;
 use crate::http::access::{Caller, Scope};
@@ -22,7 +25,7 @@ use crate::http::extract::wants_latest;
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
-use crate::validation::views::first_green;
+use crate::validation::views::nearest_green;
 
 type Reply<Message> = Result<Response<Message>, Status>;
 
@@ -50,7 +53,10 @@ impl Stovepipe for StovepipeService {
         check_enablement(call.enablement)?;
         let call = Ingest { actor, id: queue.ledger.draw_command_id(), force_full: call.force_full };
         match ingest(queue, call).await {
-            Ok(request) => Ok(Response::new(proto::IngestResponse { id: request.number.id(&queue.settings.name) })),
+            Ok(request) => Ok(Response::new(proto::IngestResponse {
+                id: request.number.id(&queue.settings.name),
+                enablement: Some(queue.read(|state| enablement(state, Spelling::default())).await.map_err(status)?),
+            })),
             // Messages of git name hosts and paths.
             Err(QueueError::Source(_)) if is_anonymous(&headers) => {
                 Err(Status::unavailable("cannot read the repository; a call with an API token shows the cause"))
@@ -67,7 +73,8 @@ impl Stovepipe for StovepipeService {
         let queue = self.queue_to_read(&headers, &call.queue)?;
         let number = request_number(&queue.settings.name, &call.request_id)?;
         let request = read(queue, &headers, |state| state.request(number)).await?.ok_or_else(request_not_found)?;
-        let proto::RequestHistory { events, request_summary, .. } = history(&queue.settings.name, &request);
+        let history = queue.read(|state| history(state, &request, Spelling::of_request(&call.request_id)));
+        let proto::RequestHistory { events, request_summary, .. } = history.await.map_err(status)?;
         Ok(Response::new(proto::GetRequestHistoryByIdResponse { events, request_summary }))
     }
 
@@ -78,9 +85,10 @@ impl Stovepipe for StovepipeService {
         let (headers, call) = split(call);
         let queue = self.queue_to_read(&headers, &call.queue)?;
         let commit = CommitId::parse(&call.uri).map_err(|rule| invalid("uri", rule))?;
-        let histories = read(queue, &headers, |state| histories_of_commit(state, &commit)).await?;
+        let histories =
+            read(queue, &headers, |state| histories_of_commit(state, &commit, Spelling::of_commit(&call.uri))).await?;
         if histories.is_empty() {
-            return Err(Status::not_found("the queue has no request for this commit"));
+            return Err(commit_has_no_request());
         }
         Ok(Response::new(proto::GetRequestHistoryByUriResponse { histories }))
     }
@@ -101,18 +109,63 @@ impl Stovepipe for StovepipeService {
         let (headers, call) = split(call);
         let queue = self.queue_to_read(&headers, &call.queue)?;
         let commit = CommitId::parse(&call.desired_commit_uri).map_err(|rule| invalid("desired_commit_uri", rule))?;
-        if !call.project.is_empty() {
-            return Err(Status::unimplemented("project must be empty: verdicts are for the whole repository"));
+        let project = (!call.project.is_empty()).then(|| ProjectName::parse(call.project.trim()));
+        let project = project.transpose().map_err(|rule| invalid("project", rule))?;
+        prepare_read(queue, &headers).await?;
+        let found = queue.read_verdicts(project.as_ref(), |verdicts| nearest_green(verdicts, &commit));
+        let found = found.await.map_err(status)?.ok_or_else(commit_not_on_branch)?;
+        let message = found.green.map(|green| proto::NearestGreenCommitThatIncludesResponse {
+            closest_containing_commit_uri: Spelling::of_commit(&call.desired_commit_uri).commit(green.commit),
+            request_id: green.request_id,
+        });
+        let mut response = Response::new(message.unwrap_or_default());
+        if found.warning.is_some() {
+            // Without the name, which need not be ASCII.
+            let warning = MetadataValue::from_static("no results of the queue have listed this project");
+            response.metadata_mut().insert("plimsoll-warning", warning);
         }
-        let found = read(queue, &headers, |state| {
-            state.location(&commit)?.map(|at| first_green(queue, at.position)).transpose()
-        });
-        let green = found.await?.ok_or_else(|| Status::not_found("there is no such commit on the branch"))?;
-        let response = green.map(|green| proto::NearestGreenCommitThatIncludesResponse {
-            closest_containing_commit_uri: green.commit.to_string(),
-            request_id: green.verdict.request.id(&queue.settings.name),
-        });
-        Ok(Response::new(response.unwrap_or_default()))
+        Ok(response)
+    }
+
+    async fn get_project_status_by_id(
+        &self,
+        call: Request<proto::GetProjectStatusByIdRequest>,
+    ) -> Reply<proto::GetProjectStatusByIdResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let number = request_number(&queue.settings.name, &call.request_id)?;
+        let request = read(queue, &headers, |state| state.request(number)).await?.ok_or_else(request_not_found)?;
+        let query = ProjectQuery { projects: call.projects, page_size: call.page_size, page_token: call.page_token };
+        Ok(Response::new(query.answer(queue, &request, Spelling::of_request(&call.request_id)).await?))
+    }
+
+    async fn get_project_status_by_uri(
+        &self,
+        call: Request<proto::GetProjectStatusByUriRequest>,
+    ) -> Reply<proto::GetProjectStatusByUriResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let commit = CommitId::parse(&call.change_uri).map_err(|rule| invalid("change_uri", rule))?;
+        let request = read(queue, &headers, |state| state.latest_request(&commit)).await?;
+        let request = request.ok_or_else(commit_has_no_request)?;
+        let query = ProjectQuery { projects: call.projects, page_size: call.page_size, page_token: call.page_token };
+        Ok(Response::new(query.answer(queue, &request, Spelling::of_commit(&call.change_uri)).await?.into()))
+    }
+
+    async fn get_queue_status(
+        &self,
+        call: Request<proto::GetQueueStatusRequest>,
+    ) -> Reply<proto::GetQueueStatusResponse> {
+        let (headers, call) = split(call);
+        let queue = self.queue_to_read(&headers, &call.queue)?;
+        let commit = (!call.change_uri.is_empty()).then(|| CommitId::parse(&call.change_uri));
+        let commit = commit.transpose().map_err(|rule| invalid("change_uri", rule))?;
+        let enablement =
+            read(queue, &headers, |state| enablement(state, Spelling::of_commit(&call.change_uri))).await?;
+        if let Some(commit) = commit {
+            queue.read(|state| state.location(&commit)).await.map_err(status)?.ok_or_else(commit_not_on_branch)?;
+        }
+        Ok(Response::new(proto::GetQueueStatusResponse { queue: call.queue, enablement: Some(enablement) }))
     }
 }
 
@@ -154,21 +207,40 @@ fn is_anonymous(headers: &HeaderMap) -> bool {
     !headers.contains_key(header::AUTHORIZATION)
 }
 
-/// Reads the local replica. It catches up first if the client asks for that, or if this node may have shown more than it has now.
+/// Catches up if the client asks for that, or if this node may have shown more than it has now.
+async fn prepare_read(queue: &QueueHandle, headers: &HeaderMap) -> Result<(), Status> {
+    queue.ledger.prepare_read(wants_latest(headers).map_err(status)?).await.map(drop).map_err(status)
+}
+
+/// The first read of a call.
 async fn read<Value>(
     queue: &QueueHandle,
     headers: &HeaderMap,
     read: impl Fn(&LocalState<'_>) -> Result<Value, LedgerError>,
 ) -> Result<Value, Status> {
-    queue.ledger.prepare_read(wants_latest(headers).map_err(status)?).await.map_err(status)?;
+    prepare_read(queue, headers).await?;
     queue.read(read).await.map_err(status)
+}
+
+/// Enablement says whether validation applies to a commit, not whether builds run. So a paused queue is enabled: a client could take
+/// `DISABLED` as leave to deploy without a verdict.
+fn enablement(state: &LocalState<'_>, spelling: Spelling<'_>) -> Result<proto::QueueEnablementStatus, LedgerError> {
+    let oldest = state.queue()?.and_then(|queue| queue.line).map_or(Ok(None), |line| state.commit(line.first))?;
+    Ok(proto::QueueEnablementStatus {
+        version: 1,
+        state: QueueEnablement::Enabled.into(),
+        effective_from_commit_uri: oldest.map(|oldest| spelling.commit(oldest.id)).unwrap_or_default(),
+        changed_at_ms: state.request(RequestNumber::new(1))?.map_or(0, |first| millis(first.accepted_at)),
+    })
 }
 
 /// If the field were ignored, a client would believe that it has disabled the queue.
 fn check_enablement(value: i32) -> Result<(), Status> {
     match QueueEnablement::try_from(value) {
-        Ok(QueueEnablement::Unknown) => Ok(()),
-        Ok(_) => Err(Status::unimplemented("enablement must be left out: pause and resume a queue over HTTP")),
+        Ok(QueueEnablement::Unknown | QueueEnablement::Enabled) => Ok(()),
+        Ok(QueueEnablement::Disabled) => {
+            Err(Status::unimplemented("a queue cannot be disabled: pause it, or remove it from the configuration"))
+        }
         Err(_) => Err(invalid("enablement", "must be a value of QueueEnablement")),
     }
 }
@@ -183,4 +255,12 @@ fn request_number(queue: &QueueName, id: &str) -> Result<RequestNumber, Status> 
 
 fn request_not_found() -> Status {
     Status::not_found("the queue has no such request")
+}
+
+fn commit_has_no_request() -> Status {
+    Status::not_found("the queue has no request for this commit")
+}
+
+fn commit_not_on_branch() -> Status {
+    Status::not_found("there is no such commit on the branch")
 }

@@ -3,6 +3,7 @@
 mod connections;
 mod ingest;
 mod metrics;
+mod projects;
 mod reads;
 
 use std::sync::Arc;
@@ -47,6 +48,7 @@ tokens = "acme:all:read+write+admin,acme:reader:read,acme:writer:write,other:oth
 validation.queues = [
     { tenant = "acme", name = "m/main", git = "fake", runner = "fake", poll_s = 0 },
     { tenant = "acme", name = "open", git = "fake", runner = "fake", poll_s = 0, open_ingest = true },
+    { tenant = "acme", name = "reported", git = "fake", runner = "external", poll_s = 0 },
     { tenant = "acme", name = "promoted", git = "fake", runner = "fake", poll_s = 0, promote = "refs/heads/green" },
     { tenant = "acme", name = 'a"b\c', git = "fake", branch = "polled", poll_s = 1 },
     { tenant = "other", name = "m/main", git = "fake", runner = "fake", poll_s = 0 },
@@ -123,7 +125,7 @@ impl Fixture {
 
     /// Waits until a request has a state.
     async fn reaches(&self, number: u64, state: &str) -> RequestSummary {
-        let summary = async || self.history("all", QUEUE, &number.to_string()).await.unwrap().request_summary.unwrap();
+        let summary = async || self.history("all", QUEUE, &id(number)).await.unwrap().request_summary.unwrap();
         until(state, async || summary().await.request_state == state).await;
         summary().await
     }

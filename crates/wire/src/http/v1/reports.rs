@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::projects::BuildResults;
 use super::states::{Colour, SourceKind, typed_fields};
 
 /// The verdict of your own CI on a commit.
@@ -23,13 +24,16 @@ pub struct VerdictReport {
     /// When the build has ended. The newest report of a commit counts. The default is now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<String>,
+    /// The results of the build for the projects of a monorepo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub results: Option<BuildResults>,
 }
 
 impl VerdictReport {
     /// A report of a build that has just ended.
     #[must_use]
     pub fn new(commit: impl Into<String>, colour: Colour) -> Self {
-        Self { commit: commit.into(), colour: colour.to_string(), link: None, finished_at: None }
+        Self { commit: commit.into(), colour: colour.to_string(), link: None, finished_at: None, results: None }
     }
 }
 

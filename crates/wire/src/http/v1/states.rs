@@ -151,7 +151,7 @@ open_enums! {
         Green = "green", Failed = "failed", Building = "building", WaitingForRunner = "waiting_for_runner",
         WaitingForSlot = "waiting_for_slot", Paused = "paused", Superseded = "superseded", Cancelled = "cancelled",
         GivenUp = "given_up", NeverIngested = "never_ingested", NotOnBranch = "not_on_branch",
-        WaitingForReport = "waiting_for_report",
+        WaitingForReport = "waiting_for_report", NoProjectVerdict = "no_project_verdict",
     }
     /// The state of a pull request.
     PullRequestState {

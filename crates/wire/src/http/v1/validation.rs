@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::projects::ResultsSummary;
 use super::states::{
     AttemptOutcome, Colour, CommitState, OutcomeReason, RequestState, RunnerKind, Strategy, typed_fields,
 };
@@ -49,6 +50,12 @@ pub struct ValidationQueue {
     /// The latest result of moving the promoted ref.
     #[schema(required = true)]
     pub promotion: Option<ValidationPromotion>,
+    /// The project that was asked for. Colour, last green and the degree of the head are then those of this project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// Set if no results have listed that project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A page of queues, by name.
@@ -91,6 +98,9 @@ pub struct NearestGreen {
     /// The green commit; `null` if there is none yet.
     #[schema(required = true)]
     pub green: Option<GreenCommit>,
+    /// Set if no results have listed the project that was asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A commit on the first-parent line of a branch.
@@ -170,6 +180,9 @@ pub struct ValidationRequest {
     pub retry_at: Option<String>,
     /// Its builds, oldest first.
     pub attempts: Vec<ValidationAttempt>,
+    /// The results for projects of the build that gave the verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub results: Option<ResultsSummary>,
 }
 
 /// A page of requests, newest first.
@@ -219,7 +232,7 @@ pub struct ValidationWhy {
     /// The commit.
     pub commit: String,
     /// The state of the commit itself: `green`, `failed`, `building`, `waiting_for_runner`, `waiting_for_slot`, `paused`, `superseded`,
-    /// `cancelled`, `given_up`, `never_ingested` or `not_on_branch`.
+    /// `cancelled`, `given_up`, `never_ingested`, `not_on_branch`, `waiting_for_report` or `no_project_verdict`.
     #[schema(value_type = CommitState)]
     pub reason: String,
     /// The head of the branch. Older nodes do not send it.
@@ -239,6 +252,9 @@ pub struct ValidationWhy {
     /// The path of the log of the request's latest attempt that has one.
     #[schema(required = true)]
     pub log: Option<String>,
+    /// Set if no results have listed the project that was asked for, or if the results of a report were not recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// The options of an ingest.

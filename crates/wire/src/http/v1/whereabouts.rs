@@ -94,6 +94,13 @@ pub struct WhereStep {
     /// For an environment that is named after its repository, as those of forges are: `production` for `acme/web/production`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub short_name: Option<String>,
+    /// The project that the environment waits for, while it lacks the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// The state of the change for that project, with the values of a step `validated`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<StepState>)]
+    pub project_state: Option<String>,
     /// The URL of the environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
@@ -165,6 +172,7 @@ pub struct WhereMatch {
 }
 
 typed_fields! {
+    WhereStep.project_state: Option<StepState>;
     WhereStep.kind: StepKind;
     Evidence.kind: EvidenceKind;
     WaitingFor.kind: WaitKind;

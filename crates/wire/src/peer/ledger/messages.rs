@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::{self, Action, Mark};
 use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives, environments};
 
 use super::decided::Decided;
-use crate::peer::{EXTENDS_LEDGER, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_REPORTS, HAS_VALIDATION};
+use crate::peer::{EXTENDS_LEDGER, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_PROJECTS, HAS_REPORTS, HAS_VALIDATION};
 use crate::record::ledger::{Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart};
 
 /// A question of one node to another.
@@ -165,6 +165,10 @@ pub enum Answer {
 /// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
 pub const fn known_since(command: &CommandBody) -> u16 {
     match command {
+        CommandBody::Validation(validation::Command {
+            action: Action::AddProjects(_) | Action::RecordResults(_) | Action::AnnounceProjects(_),
+            ..
+        }) => HAS_PROJECTS,
         CommandBody::Environments(
             environments::Command::Deploy { timing: Some(_), .. }
             | environments::Command::Delete { keeps_time: true, .. },

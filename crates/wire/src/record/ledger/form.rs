@@ -5,7 +5,8 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
 use plimsoll_domain::ledger::validation::{
-    AttemptOutcome, Colour, CommitId, Label, LinePosition, Mark, QueueName, RequestNumber, RequestState,
+    AttemptOutcome, BuildId, Colour, CommitId, Degree, Label, LinePosition, Mark, ProjectName, ProjectSet, QueueName,
+    RequestNumber, RequestState,
 };
 use plimsoll_domain::ledger::{Actor, Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -83,6 +84,10 @@ scalars! {
     u64 as String: ToString::to_string, |text| text.parse().ok();
     UnixNanos as String: |time| time.to_text(), |text| UnixNanos::parse(&text);
     QueueName as String: ToString::to_string, |text| QueueName::parse(text).ok();
+    ProjectName as String: ToString::to_string, |text| ProjectName::parse(text).ok();
+    ProjectSet as Vec<u32>: ProjectSet::to_runs, |runs| ProjectSet::from_runs(&runs);
+    Degree as u32: |degree| degree.billionths(), Degree::from_billionths;
+    BuildId as String: |build| build.0.to_string(), |text| text.parse().ok().map(BuildId);
     CommitId as String: ToString::to_string, |text| CommitId::parse(&text).ok();
     Label as String: ToString::to_string, |text| Some(Label::new(&text));
     Mark as String: ToString::to_string, |text| text.parse().ok();
@@ -97,7 +102,7 @@ scalars! {
     Consumer as String: ToString::to_string, |text| Consumer::parse(text).ok();
     Source as String: |source| source.name().into(), |text| Source::parse(&text);
     AttemptOutcome as String: |outcome| outcome.name().into(), |text| AttemptOutcome::parse(&text);
-    Colour as String: |colour| colour.name().into(), |text| [Colour::Green, Colour::Red].into_iter().find(|colour| colour.name() == text);
+    Colour as String: |colour| colour.name().into(), |text| Colour::parse(&text);
     RequestState as String: |state| state.name().into(), |text| RequestState::ALL.into_iter().find(|state| state.name() == text);
 }
 
@@ -127,5 +132,17 @@ impl<Value: Recorded> Recorded for Vec<Value> {
 
     fn read(form: Self::Form) -> Result<Self, RecordError> {
         form.into_iter().map(Value::read).collect()
+    }
+}
+
+impl<First: Recorded, Second: Recorded> Recorded for (First, Second) {
+    type Form = (First::Form, Second::Form);
+
+    fn write(&self) -> Self::Form {
+        (self.0.write(), self.1.write())
+    }
+
+    fn read((first, second): Self::Form) -> Result<Self, RecordError> {
+        Ok((read(first)?, read(second)?))
     }
 }

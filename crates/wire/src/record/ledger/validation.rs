@@ -5,9 +5,9 @@
 
 use plimsoll_domain::ledger::packages::PackageId;
 use plimsoll_domain::ledger::validation::{
-    Attempt, AttemptEnd, AttemptId, AttemptOutcome, CheckResult, Checks, Colour, Commit, CommitId, CommitRequests,
-    Label, Line, LinePosition, LineUpdate, LineVerdict, Location, Mark, Promotion, Queue, QueueRow, Request,
-    RequestNumber, RequestState, Run, Verdict,
+    Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, CheckResult, Checks, Colour, Commit, CommitId,
+    CommitRequests, Degree, DegreeLog, Label, Line, LinePosition, LineUpdate, LineVerdict, Location, Mark, NewResults,
+    ProjectSet, ProjectTurns, Promotion, Queue, QueueRow, Request, RequestNumber, RequestState, Results, Run, Verdict,
 };
 use plimsoll_domain::ledger::{Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -71,6 +71,25 @@ structs! {
     Run as RunV1 { id: Label, url: Option<Label> }
     Checks as ChecksV1 { required: Vec<Label>, results: Vec<CheckResult> }
     CheckResult as CheckResultV1 { check: Label, colour: Colour, at: UnixNanos, id: u64, link: Option<Label> }
+    NewResults as NewResultsV1 {
+        build: BuildId,
+        commit: CommitId,
+        degrees: Vec<(u32, Degree)>,
+        base: Option<CommitId>,
+        error: Option<Label>
+    }
+    Results as ResultsV1 {
+        build: BuildId,
+        commit: CommitId,
+        recorded_by: Sequence,
+        recorded_at: UnixNanos,
+        listed: ProjectSet,
+        broken: u32,
+        base: Option<CommitId>,
+        error: Option<Label>
+    }
+    DegreeLog as DegreeLogV1 { earlier_pages: u32, changes: Vec<(Sequence, Degree)> }
+    ProjectTurns as ProjectTurnsV1 { request: RequestNumber, red: ProjectSet, green: ProjectSet }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -83,6 +102,11 @@ pub(crate) enum QueueRowV1 {
     Verdict(LineVerdictV1),
     Webhook(String, u64),
     Checks(String, ChecksV1),
+    Project(String, u32),
+    ProjectCount(u32),
+    Degrees((u32, u32), DegreeLogV1),
+    Results(ResultsV1),
+    AnnouncedRed(Form<ProjectSet>),
 }
 
 impl Recorded for QueueRow {
@@ -98,6 +122,11 @@ impl Recorded for QueueRow {
             Self::Verdict(verdict) => QueueRowV1::Verdict(verdict.write()),
             Self::Webhook(name, up_to) => QueueRowV1::Webhook(name.write(), up_to.write()),
             Self::Checks(commit, checks) => QueueRowV1::Checks(commit.write(), checks.write()),
+            Self::Project(name, number) => QueueRowV1::Project(name.write(), *number),
+            Self::ProjectCount(count) => QueueRowV1::ProjectCount(*count),
+            Self::Degrees(page, log) => QueueRowV1::Degrees(*page, log.write()),
+            Self::Results(results) => QueueRowV1::Results(results.write()),
+            Self::AnnouncedRed(projects) => QueueRowV1::AnnouncedRed(projects.write()),
         }
     }
 
@@ -111,6 +140,11 @@ impl Recorded for QueueRow {
             QueueRowV1::Verdict(verdict) => Self::Verdict(read(verdict)?),
             QueueRowV1::Webhook(name, up_to) => Self::Webhook(read(name)?, read(up_to)?),
             QueueRowV1::Checks(commit, checks) => Self::Checks(read(commit)?, read(checks)?),
+            QueueRowV1::Project(name, number) => Self::Project(read(name)?, number),
+            QueueRowV1::ProjectCount(count) => Self::ProjectCount(count),
+            QueueRowV1::Degrees(page, log) => Self::Degrees(page, read(log)?),
+            QueueRowV1::Results(results) => Self::Results(read(results)?),
+            QueueRowV1::AnnouncedRed(projects) => Self::AnnouncedRed(read(projects)?),
         })
     }
 }

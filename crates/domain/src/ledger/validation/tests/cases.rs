@@ -196,7 +196,7 @@ fn the_line_keeps_its_newest_commits_and_an_older_last_green() {
 fn each_state_is_explained() {
     let mut trunk = Trunk::with_slots(1);
     let check = |trunk: &Trunk, letter, reason: &str, sentence: &str| {
-        let why = why(&trunk.read(), Builder::Runner, &id(letter), trunk.queue().last_green.as_ref()).unwrap();
+        let why = why(&trunk.read(), Builder::Runner, &id(letter), trunk.queue().last_green.as_ref(), None).unwrap();
         assert_eq!((why.reason.name(), &*why.sentence.replace("2026-04-12 13:20:00 UTC", "T")), (reason, sentence));
     };
     check(&trunk, 'A', "not_on_branch", "4141414 was never ingested, and has not been seen on the branch.");

@@ -8,7 +8,7 @@ use proptest::sample::{Index, select};
 use super::*;
 
 /// The branches of a small repository with two roots.
-const LINES: [&str; 10] = ["A", "AB", "ABC", "ABCD", "ABCDE", "ABF", "ABFG", "AH", "Y", "YZ"];
+pub(super) const LINES: [&str; 10] = ["A", "AB", "ABC", "ABCD", "ABCDE", "ABF", "ABFG", "AH", "Y", "YZ"];
 
 #[derive(Debug, Clone)]
 enum Operation {

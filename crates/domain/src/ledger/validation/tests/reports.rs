@@ -8,13 +8,13 @@ use Colour::{Green, Red};
 const CHECKS: [&str; 2] = ["build", "lint"];
 
 impl Trunk {
-    fn external(line: &str) -> Self {
+    pub(super) fn external(line: &str) -> Self {
         let mut trunk = Self::with_slots(1);
         trunk.update_line(None, line.chars().map(commit).collect());
         trunk
     }
 
-    fn report_to(&mut self, required: &[&str], (letter, check, colour, at): (char, &str, Colour, u64)) {
+    pub(super) fn report_to(&mut self, required: &[&str], (letter, check, colour, at): (char, &str, Colour, u64)) {
         let result = CheckResult { check: Label::new(check), colour, at: UnixNanos::new(at), id: 0, link: None };
         let required = required.iter().copied().map(Label::new).collect();
         self.submit(Action::Report { commit: id(letter), result, required }).unwrap();
@@ -30,7 +30,7 @@ fn a_commit_is_green_only_when_all_checks_have_passed_and_why_names_the_missing_
     let mut trunk = Trunk::external("A");
     trunk.report_to(&CHECKS, ('A', "build", Green, 1));
     trunk.report_to(&CHECKS, ('A', "optional", Red, 2));
-    let why = why(&trunk.read(), Builder::External(&[]), &id('A'), None).unwrap();
+    let why = why(&trunk.read(), Builder::External(&[]), &id('A'), None, None).unwrap();
     assert_eq!((why.reason, why.sentence.as_str()), (Reason::WaitingForReport, "4141414 has no result from lint yet."));
     trunk.report_to(&CHECKS, ('A', "lint", Green, 3));
     assert_eq!(trunk.last_green(), Some(id('A')));

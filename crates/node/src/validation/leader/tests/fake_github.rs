@@ -29,6 +29,8 @@ pub(super) struct Github {
     pub(super) runs: Vec<WorkflowRun>,
     /// The conclusions and logs of each run's jobs, in the order in which they end.
     pub(super) jobs: Vec<(&'static str, String)>,
+    /// The downloads of each run's artifacts with results, oldest first.
+    pub(super) artifacts: Vec<Vec<u8>>,
     pub(super) token: &'static str,
     /// The path of the repository, if it was renamed.
     pub(super) moved_to: Option<&'static str>,
@@ -91,6 +93,7 @@ impl Github {
             scripts: scripts.iter().map(|script| script.to_vec()).collect(),
             runs: Vec::new(),
             jobs: vec![("success", "ok".to_owned())],
+            artifacts: Vec::new(),
             token: "ghp_hush",
             moved_to: None,
             is_old: false,
@@ -121,6 +124,9 @@ impl Github {
         let headers = request.headers();
         if headers["host"] == STORAGE {
             assert!(!headers.contains_key("authorization"), "the token is for the API alone");
+            if let Some(artifact) = number(request, "artifact") {
+                return Reply::new(200, self.artifacts[artifact].clone());
+            }
             return Reply::new(200, format!("\u{feff}{}", self.jobs[number(request, "job").unwrap()].1));
         }
         assert!(headers.contains_key("user-agent"));
@@ -176,6 +182,13 @@ impl Github {
                     json!({"id": id, "status": "completed", "conclusion": conclusion, "completed_at": completed_at, "steps": steps})
                 });
                 page(request, "jobs", &jobs.collect::<Vec<_>>())
+            }
+            ("GET", ["runs", _, "artifacts"]) => {
+                let artifact = |(id, bytes): (usize, &Vec<u8>)| json!({"id": id, "name": "stovepipe-results", "size_in_bytes": bytes.len()});
+                page(request, "artifacts", &self.artifacts.iter().enumerate().map(artifact).collect::<Vec<_>>())
+            }
+            ("GET", ["artifacts", id, "zip"]) => {
+                Reply::new(302, "").with("location", &format!("http://{STORAGE}/zip?artifact={id}"))
             }
             ("GET", ["jobs", id, "logs"]) => {
                 Reply::new(302, "").with("location", &format!("http://{STORAGE}/log?job={id}"))

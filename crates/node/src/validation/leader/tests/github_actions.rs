@@ -1,13 +1,17 @@
 //! Builds at GitHub Actions, from the ingest to the verdict.
 
 use std::fs;
+use std::io::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use flate2::Compression;
+use flate2::write::DeflateEncoder;
 use plimsoll_domain::ledger::validation::AttemptOutcome::{
     self, Cancelled, Failed, Lost, NotStarted, Succeeded, TimedOut,
 };
 use plimsoll_domain::ledger::validation::{Attempt, Request, RequestState};
+use rawzip::{CompressionMethod, ZipArchiveWriter};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::time::sleep;
@@ -374,4 +378,38 @@ async fn jobs_that_fail_before_their_first_step_give_no_verdict() {
     assert!(first_detail(&request).contains("spending limit"), "{request:?}");
     setup.github.state().is_unpaid = false;
     setup.validate(&[Failed, Failed]).await;
+}
+
+fn zipped(files: &[&str]) -> Vec<u8> {
+    let mut archive = ZipArchiveWriter::new(Vec::new());
+    for text in files {
+        let file = archive.new_file("results.json").compression_method(CompressionMethod::DEFLATE);
+        let (mut entry, config) = file.start().unwrap();
+        let mut writer = config.wrap(DeflateEncoder::new(&mut entry, Compression::fast()));
+        writer.write_all(text.as_bytes()).unwrap();
+        let (encoder, descriptor) = writer.finish().unwrap();
+        encoder.finish().unwrap();
+        entry.finish(descriptor).unwrap();
+    }
+    archive.finish().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_newest_artifact_gives_the_results_and_a_bad_one_costs_no_verdict() {
+    let file = r#"{"projects": [{"name": "cart", "degree": 0}, {"name": "search", "degree": 1}]}"#;
+    let setup = Setup::new(&[RED]).await;
+    for (artifacts, expected) in [
+        (vec![zipped(&["of an earlier try"]), zipped(&[file])], "1 of 2"),
+        (vec![file.into()], "1 of 2"),
+        (vec![zipped(&[file, file])], "must have one file, and has 2"),
+        (vec![zipped(&[file])[..100].to_vec()], "the artifact stovepipe-results: "),
+        (vec![zipped(&[&" ".repeat(9 << 20)])], "larger than 8 MiB"),
+        (vec![vec![0; 9 << 20]], "larger than 8 MiB"),
+    ] {
+        setup.github.state().artifacts = artifacts;
+        let request = setup.validate(&[Failed; 2]).await;
+        let results = setup.node.queue.read(|state| state.results_of(&request)).await.unwrap().unwrap();
+        let found = format!("{} of {}, {:?}", results.broken, results.listed.count(), results.error);
+        assert!(found.contains(expected), "{found}");
+    }
 }

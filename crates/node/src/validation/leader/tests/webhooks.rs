@@ -9,8 +9,9 @@ use bytes::Bytes;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::AttemptOutcome::{self, Cancelled, Failed, Lost, Succeeded};
 use plimsoll_domain::ledger::validation::{
-    Action, AttemptEnd, AttemptId, CommitId, Label, QueueName, QueueState, Request,
+    Action, AttemptEnd, AttemptId, BuildId, CommitId, Label, QueueName, QueueState, Request,
 };
+use plimsoll_wire::http::v1::BuildResults;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::time::{Instant, sleep};
@@ -22,7 +23,8 @@ use crate::forges::signature;
 use crate::http::remote_server::Url;
 use crate::validation::leader::webhooks::VALIDATION_EVENTS;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
-use crate::validation::queue_handle::QueueHandle;
+use crate::validation::queue_handle::{QueueHandle, own_actor};
+use crate::validation::results::{self, Origin};
 
 struct Inbox {
     queue: Arc<QueueHandle>,
@@ -302,4 +304,26 @@ async fn a_webhook_gets_only_its_tenant_and_queues() {
         node.push("a").await;
         assert_eq!(receiver.events().await.len(), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_turn_of_a_project_is_named_once_also_after_late_results_a_failover_and_a_force_push() {
+    let (mut node, receiver) = start().await;
+    let green = validate(&node, "a", &[Succeeded]).await;
+    for (cart, search) in [(0.0, 1.0), (0.0, 0.5), (1.0, 0.0)] {
+        let red = validate(&node, "b", &[Failed; 2]).await;
+        let file = json!({"projects": [{"name": "cart", "degree": cart}, {"name": "search", "degree": search}]});
+        let origin = Origin { build: BuildId::of_attempt(red.attempts[1].mark), commit: &red.commit, base: None };
+        results::record(&node.queue, &own_actor(), &origin, &BuildResults::Text(file.to_string())).await.unwrap();
+        receiver.deliveries().await;
+        node.lead(&[&receiver.webhook]).await;
+    }
+    node.repository.set_ref(BRANCH, Some(&green.commit));
+    node.push("c").await;
+
+    let events = receiver.deliveries().await.into_iter().map(|delivery| delivery.event);
+    let turns = events.filter(|event| event["type"] == "validation.projects.changed");
+    let turns: Value =
+        turns.map(|event| json!([event["payload"]["turned_red"], event["payload"]["turned_green"]])).collect();
+    assert_eq!(turns, json!([[["search"], []], [["cart"], ["search"]], [[], ["cart"]]]));
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::validation::{Request, RequestState};
+use plimsoll_domain::ledger::validation::{Cause, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use tokio::task::coop::consume_budget;
@@ -46,8 +46,9 @@ impl Backlog {
         let mut dropped = 0;
         while sequence > self.read_up_to {
             let event = queue.event(sequence)?;
-            if !event.notices.is_empty() {
-                dropped += self.prepend(sequence, event.notices.len() as u64);
+            let notices = event.notices.len() as u64 + u64::from(matches!(event.cause, Cause::ProjectsTurned(_)));
+            if notices > 0 {
+                dropped += self.prepend(sequence, notices);
             }
             sequence = event.previous;
             consume_budget().await;

@@ -73,15 +73,15 @@ impl Client {
         parse(&answer).map(Some)
     }
 
-    /// The end of the file that a path redirects to. That URL is signed, and does not get the token.
-    pub(super) async fn download_tail(&self, path: &str, bytes_max: usize) -> Result<Bytes, RunnerError> {
+    /// The file that a path redirects to. That URL is signed, and does not get the token.
+    pub(super) async fn download(&self, path: &str, keep: Keep) -> Result<Bytes, RunnerError> {
         let answer = self.send(path, Call::Get(None)).await?;
         let Some(location) = text(&answer, &header::LOCATION) else { return Err(download_failed(answer.status)) };
         let url = Url::parse(location).ok().filter(|url| url.is_https() || !self.address.is_https());
         let url = url.ok_or_else(|| RunnerError::Refused(Label::new("the download has no https:// URL")))?;
         let download = async {
             let request = url.request(Method::GET).body(Bytes::new())?;
-            self.dialer.open(&url).await?.send(request, Keep::Last(bytes_max)).await
+            self.dialer.open(&url).await?.send(request, keep).await
         };
         let file = download.await.map_err(|error| unanswered(&error))?;
         if file.status.is_success() { Ok(file.body) } else { Err(download_failed(file.status)) }

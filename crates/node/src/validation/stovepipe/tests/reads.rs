@@ -99,7 +99,10 @@ async fn the_nearest_green_commit_is_the_earliest_one_on_the_line() {
         assert_eq!(nearest(commit.as_str(), "").await, Ok((merge.to_string(), id(2))));
     }
     assert_eq!(nearest("main", "").await, Err(Code::InvalidArgument));
-    assert_eq!(nearest(red.as_str(), "web").await, Err(Code::Unimplemented));
+    assert_eq!(
+        nearest(&format!("git://host/m/main/{red}"), "web").await,
+        Ok((format!("git://host/m/main/{merge}"), id(2)))
+    );
 }
 
 async fn with_requests(count: usize) -> Fixture {

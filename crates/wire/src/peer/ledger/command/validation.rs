@@ -1,6 +1,8 @@
 //! The commands of validation queues.
 
-use plimsoll_domain::ledger::validation::{Action, AttemptEnd, AttemptId, CheckResult, LineUpdate, Promotion, Run};
+use plimsoll_domain::ledger::validation::{
+    Action, AttemptEnd, AttemptId, CheckResult, LineUpdate, NewResults, ProjectTurns, Promotion, Run,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::record::RecordError;
@@ -21,6 +23,10 @@ pub(crate) enum ActionV9 {
     // Since version 12.
     Report(String, Form<CheckResult>, Vec<String>),
     CancelBuilds,
+    // Since version 13.
+    AddProjects(Vec<String>),
+    RecordResults(Form<NewResults>),
+    AnnounceProjects(Form<ProjectTurns>),
 }
 
 impl Recorded for Action {
@@ -41,6 +47,9 @@ impl Recorded for Action {
                 ActionV9::Report(commit.write(), result.write(), required.write())
             }
             Self::CancelBuilds => ActionV9::CancelBuilds,
+            Self::AddProjects(names) => ActionV9::AddProjects(names.write()),
+            Self::RecordResults(results) => ActionV9::RecordResults(results.write()),
+            Self::AnnounceProjects(turns) => ActionV9::AnnounceProjects(turns.write()),
             Self::ReportSource(error) => ActionV9::ReportSource(error.write()),
             Self::ReportPromotion(promotion) => ActionV9::ReportPromotion(promotion.write()),
             Self::AdvanceWebhook { webhook, up_to } => ActionV9::AdvanceWebhook(webhook.write(), up_to.write()),
@@ -66,6 +75,9 @@ impl Recorded for Action {
                 Self::Report { commit: read(commit)?, result: read(result)?, required: read(required)? }
             }
             ActionV9::CancelBuilds => Self::CancelBuilds,
+            ActionV9::AddProjects(names) => Self::AddProjects(read(names)?),
+            ActionV9::RecordResults(results) => Self::RecordResults(read(results)?),
+            ActionV9::AnnounceProjects(turns) => Self::AnnounceProjects(read(turns)?),
             ActionV9::ReportSource(error) => Self::ReportSource(read(error)?),
             ActionV9::ReportPromotion(promotion) => Self::ReportPromotion(read(promotion)?),
             ActionV9::AdvanceWebhook(webhook, up_to) => {

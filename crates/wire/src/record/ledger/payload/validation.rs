@@ -1,6 +1,8 @@
 //! The payloads of the events of validation queues.
 
-use plimsoll_domain::ledger::validation::{Cause, Checks, Event, LineUpdate, Notice, Queue, Request};
+use plimsoll_domain::ledger::validation::{
+    Cause, Checks, Event, LineUpdate, Notice, ProjectTurns, Queue, Request, Results,
+};
 use serde::{Deserialize, Serialize};
 
 use super::structs::{from_payload, to_payload};
@@ -18,12 +20,28 @@ const TAKEN: &str = "v1.queue.attempt_taken";
 const PROGRESSED: &str = "v1.queue.attempt_progressed";
 const FINISHED: &str = "v1.queue.attempt_finished";
 const CHECK: &str = "v1.queue.check_reported";
+const PROJECTS: &str = "v1.queue.projects_added";
+const RESULTS: &str = "v1.queue.results_recorded";
+const TURNED: &str = "v1.queue.projects_turned";
 const SOURCE: &str = "v1.queue.source_reported";
 const PROMOTION: &str = "v1.queue.promotion_reported";
 const WEBHOOK: &str = "v1.queue.webhook_advanced";
 
-pub(super) const ALL: [&str; 10] =
-    [CONFIGURED, LINE_UPDATED, INGESTED, TAKEN, PROGRESSED, FINISHED, CHECK, SOURCE, PROMOTION, WEBHOOK];
+pub(super) const ALL: [&str; 13] = [
+    CONFIGURED,
+    LINE_UPDATED,
+    INGESTED,
+    TAKEN,
+    PROGRESSED,
+    FINISHED,
+    CHECK,
+    PROJECTS,
+    RESULTS,
+    TURNED,
+    SOURCE,
+    PROMOTION,
+    WEBHOOK,
+];
 
 /// The optional fields belong to one type of event each.
 #[derive(Serialize, Deserialize)]
@@ -37,6 +55,10 @@ struct PayloadV1 {
     webhook: Option<WebhookV1>,
     commit: Option<String>,
     checks: Option<Form<Checks>>,
+    projects: Option<Vec<String>>,
+    results: Option<Form<Results>>,
+    changes: Option<Vec<(u32, u32)>>,
+    turns: Option<Form<ProjectTurns>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -91,6 +113,10 @@ pub(super) fn write(event: &Event) -> (&'static str, Value) {
         webhook: None,
         commit: None,
         checks: None,
+        projects: None,
+        results: None,
+        changes: None,
+        turns: None,
     };
     let (event_type, payload) = match &event.cause {
         Cause::Configured => (CONFIGURED, common),
@@ -102,6 +128,11 @@ pub(super) fn write(event: &Event) -> (&'static str, Value) {
         Cause::CheckReported(commit, checks) => {
             (CHECK, PayloadV1 { commit: Some(commit.write()), checks: Some(checks.write()), ..common })
         }
+        Cause::ProjectsAdded(names) => (PROJECTS, PayloadV1 { projects: Some(names.write()), ..common }),
+        Cause::ResultsRecorded(results, changes) => {
+            (RESULTS, PayloadV1 { results: Some(results.write()), changes: Some(changes.write()), ..common })
+        }
+        Cause::ProjectsTurned(turns) => (TURNED, PayloadV1 { turns: Some(turns.write()), ..common }),
         Cause::SourceReported => (SOURCE, common),
         Cause::PromotionReported => (PROMOTION, common),
         Cause::WebhookAdvanced(name, up_to) => {
@@ -122,6 +153,9 @@ pub(super) fn parse(event_type: &str, queue: &str, payload: &Value) -> Option<Ev
         PROGRESSED => Cause::AttemptProgressed,
         FINISHED => Cause::AttemptFinished,
         CHECK => Cause::CheckReported(read(payload.commit?).ok()?, read(payload.checks?).ok()?),
+        PROJECTS => Cause::ProjectsAdded(read(payload.projects?).ok()?),
+        RESULTS => Cause::ResultsRecorded(read(payload.results?).ok()?, read(payload.changes?).ok()?),
+        TURNED => Cause::ProjectsTurned(read(payload.turns?).ok()?),
         SOURCE => Cause::SourceReported,
         PROMOTION => Cause::PromotionReported,
         WEBHOOK => {

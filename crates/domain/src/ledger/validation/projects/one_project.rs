@@ -1,0 +1,101 @@
+//! The verdicts of one project at all commits of the line.
+
+use std::mem;
+
+use super::degree::Degree;
+use super::degree_log::DegreeLog;
+use super::index::{Entry, Place, ProjectIndex};
+use super::results::Results;
+use super::set::ProjectNumber;
+use crate::ledger::Rows;
+use crate::ledger::validation::commit::{Colour, LineVerdict, Verdict};
+use crate::ledger::validation::names::{CommitId, LinePosition, ProjectName};
+use crate::ledger::validation::queue::Queue;
+use crate::ledger::validation::queue_state::QueueState;
+use crate::planted::{self, Bug};
+
+#[derive(Debug)]
+pub struct ProjectVerdicts<'a> {
+    pub name: &'a ProjectName,
+    /// `None` if no results have listed the name.
+    pub number: Option<ProjectNumber>,
+    index: &'a ProjectIndex,
+    /// By place.
+    degrees: Vec<Option<Degree>>,
+}
+
+impl<'a> ProjectVerdicts<'a> {
+    pub fn new<State: Rows>(
+        state: &QueueState<'_, State>,
+        index: &'a ProjectIndex,
+        name: &'a ProjectName,
+    ) -> Result<Self, State::Error> {
+        let number = state.project(name)?;
+        let oldest = index.entries.iter().filter_map(|entry| Some(entry.results.as_ref()?.recorded_by)).min();
+        let log = match number.zip(oldest) {
+            Some((number, oldest)) => state.degree_log(number, oldest)?,
+            None => DegreeLog::default(),
+        };
+        let mut verdicts = Self { name, number, index, degrees: Vec::new() };
+        let own_degree = |entry: &Entry| match &entry.results {
+            Some(results) if verdicts.is_listed_in(results) => Some(log.as_of(results.recorded_by)),
+            Some(_) if planted::has(Bug::LeftOutIsGreen) => Some(Degree::GREEN),
+            _ => entry.is_green().then_some(Degree::GREEN),
+        };
+        verdicts.degrees = index.entries.iter().map(own_degree).collect();
+        verdicts.inherit();
+        Ok(verdicts)
+    }
+
+    pub fn is_listed_in(&self, results: &Results) -> bool {
+        self.number.is_some_and(|number| results.listed.contains(number))
+    }
+
+    /// The degree at a commit of the line; `None` if it has no verdict for the project.
+    pub fn degree(&self, commit: &CommitId) -> Option<Degree> {
+        self.degrees[self.index.place_of(commit)?]
+    }
+
+    /// The earliest green commit at or after a position.
+    pub fn first_green(&self, from: LinePosition) -> Option<LineVerdict> {
+        self.green_commits().find(|(position, _)| *position >= from).and_then(|commit| self.verdict(commit))
+    }
+
+    /// The queue, with last green and the last verdict of this project. A green commit of the repository counts even if it is older
+    /// than the line.
+    pub fn queue(&self) -> Queue {
+        let queue = self.index.queue.clone();
+        let last_green = self.green_commits().next_back().and_then(|commit| self.verdict(commit)).or(queue.last_green);
+        let last_validated = self.index.line.iter().rev().find_map(|commit| self.verdict(commit));
+        Queue { last_validated: last_validated.or_else(|| last_green.clone()), last_green, ..queue }
+    }
+
+    /// Gives each commit without a degree of its own that of its base. Each is visited once, and a cycle gets no degree.
+    fn inherit(&mut self) {
+        let mut is_visited: Vec<bool> = self.degrees.iter().map(Option::is_some).collect();
+        let mut heirs = Vec::new();
+        for start in 0..self.degrees.len() {
+            let mut next = Some(start);
+            while let Some(place) = next
+                && !mem::replace(&mut is_visited[place], true)
+            {
+                heirs.push(place);
+                next = self.index.entries[place].base;
+            }
+            let degree = next.and_then(|place| self.degrees[place]);
+            heirs.drain(..).for_each(|heir| self.degrees[heir] = degree);
+        }
+    }
+
+    fn green_commits(&self) -> impl DoubleEndedIterator<Item = &(LinePosition, Place)> {
+        self.index.line.iter().filter(|(_, place)| self.degrees[*place].map(Degree::colour) == Some(Colour::Green))
+    }
+
+    fn verdict(&self, &(position, place): &(LinePosition, Place)) -> Option<LineVerdict> {
+        let colour = self.degrees[place]?.colour();
+        let Entry { commit, verdict, results, .. } = &self.index.entries[place];
+        let Verdict { request, at, .. } = (*verdict)?;
+        let at = results.as_ref().map_or(at, |results| at.max(results.recorded_at));
+        Some(LineVerdict { position, commit: commit.clone(), verdict: Verdict { colour, request, at } })
+    }
+}

@@ -1,0 +1,69 @@
+//! Sets of projects, as ranges of their numbers. Both "all 10,000" and "these ten" take a few bytes.
+
+use std::ops::Range;
+
+/// Projects are numbered from 0, in the order in which a queue has met them.
+pub type ProjectNumber = u32;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ProjectSet(Vec<Range<ProjectNumber>>);
+
+impl ProjectSet {
+    pub fn contains(&self, project: ProjectNumber) -> bool {
+        let index = self.0.partition_point(|range| range.end <= project);
+        self.0.get(index).is_some_and(|range| range.contains(&project))
+    }
+
+    pub fn count(&self) -> u32 {
+        self.ranges().map(|range| range.end - range.start).sum()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = ProjectNumber> {
+        self.ranges().flatten()
+    }
+
+    pub(super) fn ranges(&self) -> impl Iterator<Item = Range<ProjectNumber>> {
+        self.0.iter().cloned()
+    }
+
+    /// Its run-length encoding: how many numbers are skipped and how many are taken, in turn.
+    pub fn to_runs(&self) -> Vec<u32> {
+        let previous_ends = [0].into_iter().chain(self.ranges().map(|range| range.end));
+        self.ranges().zip(previous_ends).flat_map(|(range, end)| [range.start - end, range.end - range.start]).collect()
+    }
+
+    pub fn from_runs(runs: &[u32]) -> Option<Self> {
+        let (pairs, []) = runs.as_chunks() else { return None };
+        let mut ranges: Vec<Range<ProjectNumber>> = Vec::new();
+        for &[skipped, taken] in pairs {
+            let start = ranges.last().map_or(0, |last| last.end).checked_add(skipped)?;
+            ranges.push(start..start.checked_add(taken)?);
+        }
+        Some(Self(ranges))
+    }
+}
+
+impl FromIterator<ProjectNumber> for ProjectSet {
+    fn from_iter<Numbers: IntoIterator<Item = ProjectNumber>>(numbers: Numbers) -> Self {
+        let mut numbers = Vec::from_iter(numbers);
+        numbers.sort_unstable();
+        let runs = numbers.chunk_by(|one, next| next - one <= 1);
+        Self(runs.map(|run| run[0]..run[run.len() - 1].saturating_add(1)).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_set_has_its_numbers_also_after_its_encoding(numbers in prop::collection::vec(0..40_u32, 0..40)) {
+            let set = ProjectSet::from_runs(&ProjectSet::from_iter(numbers.clone()).to_runs()).unwrap();
+            prop_assert!((0..42).all(|number| set.contains(number) == numbers.contains(&number)));
+            prop_assert!(set.iter().eq((0..42).filter(|number| numbers.contains(number))));
+        }
+    }
+}

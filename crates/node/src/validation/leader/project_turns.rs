@@ -1,0 +1,50 @@
+//! Finds the projects that have turned red or green on the trunk, and records that for webhooks.
+//!
+//! It compares states, because many things turn a project: a verdict, late results, those of a base, a force push.
+
+use std::sync::Arc;
+
+use plimsoll_domain::ledger::validation::{Action, Degree, Layers, ProjectIndex, ProjectTurns};
+use plimsoll_store::ledger::LedgerError;
+use tokio::time::sleep;
+
+use crate::validation::error::QueueError;
+use crate::validation::queue_handle::{LocalState, QueueHandle, RETRY_PAUSE};
+
+/// The most projects in one event: 30 kB with names of usual length. The others follow in further events.
+const PROJECTS_MAX: usize = 500;
+
+pub(super) async fn run(queue: Arc<QueueHandle>) {
+    let mut changes = queue.subscribe();
+    loop {
+        match announce(&queue).await {
+            Ok(()) => changes.next().await,
+            Err(error) => {
+                tracing::warn!(queue = %queue.settings.name, %error, "cannot announce the projects that have turned");
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+}
+
+async fn announce(queue: &QueueHandle) -> Result<(), QueueError> {
+    if queue.read(|state| state.project_count()).await? > 0
+        && let Some(turns) = queue.read_with_index(turns).await?
+    {
+        queue.submit_until_decided(Action::AnnounceProjects(turns)).await?;
+    }
+    Ok(())
+}
+
+fn turns(state: &LocalState<'_>, index: &ProjectIndex) -> Result<Option<ProjectTurns>, LedgerError> {
+    let Some(newest) = &index.queue().last_validated else { return Ok(None) };
+    let was_red = state.announced_red()?;
+    let mut turned = Layers::of_trunk(index).degrees(state, (0..state.project_count()?).collect())?;
+    turned.retain(|project, degree| was_red.contains(*project) == (*degree == Degree::GREEN));
+    let first = || turned.keys().copied().take(PROJECTS_MAX);
+    Ok((!turned.is_empty()).then(|| ProjectTurns {
+        request: newest.verdict.request,
+        red: first().filter(|project| !was_red.contains(*project)).collect(),
+        green: first().filter(|project| was_red.contains(*project)).collect(),
+    }))
+}

@@ -1,0 +1,72 @@
+//! The calls about projects and enablement.
+
+use serde_json::json;
+
+use super::*;
+
+/// Request 1 of the queue `reported`, in which `c` of four projects is half broken.
+async fn with_results() -> (Fixture, CommitId) {
+    let fixture = Fixture::start().await;
+    let commit = fixture.push("A").await;
+    let projects =
+        ["d", "c", "b", "a"].map(|name| json!({"name": name, "degree": if name == "c" { 0.5 } else { 0.0 }}));
+    let results = json!({"text": json!({"projects": projects}).to_string()});
+    let report = json!({"commit": commit.as_str(), "colour": "red", "results": results});
+    fixture.http("POST /validation/queues/reported/requests", &report.to_string()).await;
+    (fixture, commit)
+}
+
+#[tokio::test(start_paused = true)]
+async fn projects_come_by_name_or_in_the_order_asked_and_a_page_token_belongs_to_its_selection() {
+    let (fixture, _) = with_results().await;
+    let page = async |projects: &str, page_token: &str| {
+        let [queue, request_id, page_token] = ["reported", "1", page_token].map(str::to_owned);
+        let projects = projects.chars().map(String::from).collect();
+        let call = GetProjectStatusByIdRequest { queue, request_id, projects, page_size: 2, page_token };
+        let page = outcome(fixture.client("reader").await.get_project_status_by_id(call).await)?;
+        assert_eq!(page.request_id, "1");
+        Ok((page.projects.into_iter().map(|one| one.project).collect::<String>(), page.next_page_token))
+    };
+    for (asked, first, second) in [("", "ab", "cd"), ("dxdac", "da", "c")] {
+        let (names, token) = page(asked, "").await.unwrap();
+        assert_eq!(names, first);
+        assert_eq!(page(asked, &token).await, Ok((second.to_owned(), String::new())));
+        assert_eq!(page("ab", &token).await, Err(Code::InvalidArgument));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_of_a_commit_has_its_degrees_and_the_uri_that_was_asked() {
+    let (fixture, commit) = with_results().await;
+    let change_uri = format!("git://host/m/main/{commit}");
+    let call = GetProjectStatusByUriRequest { queue: "reported".to_owned(), change_uri, ..Default::default() };
+    let status = outcome(fixture.client("reader").await.get_project_status_by_uri(call.clone()).await).unwrap();
+    assert_eq!((&status.change_uri, status.repository_breakage_degree), (&call.change_uri, Some(0.25)));
+    assert!(status.project_results_complete);
+    assert!(status.projects.iter().map(|one| one.breakage_degree).eq([0.0, 0.0, 0.5, 0.0].map(Some)));
+    assert_eq!(
+        outcome(fixture.client("writer").await.get_project_status_by_uri(call).await),
+        Err(Code::PermissionDenied)
+    );
+
+    let summary = fixture.history("all", "reported", "1").await.unwrap().request_summary.unwrap();
+    assert_eq!((summary.project_count, summary.broken_project_count), (4, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_is_enabled_for_the_commits_of_its_branch_also_while_it_is_paused() {
+    let fixture = Fixture::start().await;
+    let commit = fixture.push("A").await.to_string();
+    fixture.http("PUT /validation/queues/m/main", r#"{"paused": true}"#).await;
+    let call = IngestRequest { enablement: QueueEnablement::Enabled.into(), ..ordinary(QUEUE) };
+    let enablement = outcome(fixture.client("all").await.ingest(call).await).unwrap().enablement.unwrap();
+    assert_eq!((enablement.state(), &enablement.effective_from_commit_uri), (QueueEnablement::Enabled, &commit));
+    assert!(fixture.http("GET /validation/queues/m/main", "").await.contains(r#""paused":true"#));
+
+    let known = Ok(Some(enablement));
+    for (change_uri, expected) in [(String::new(), &known), (commit, &known), ("0".repeat(40), &Err(Code::NotFound))] {
+        let call = GetQueueStatusRequest { queue: QUEUE.to_owned(), change_uri };
+        let status = outcome(fixture.client("reader").await.get_queue_status(call).await);
+        assert_eq!(status.map(|status| status.enablement), *expected);
+    }
+}
