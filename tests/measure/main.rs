@@ -5,7 +5,8 @@
 //! ```
 //!
 //! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `redis` Redis,
-//! `packages` nginx, `validation`, `where` and `repositories` git, `events` nothing, the others root, iproute2 and iptables.
+//! `packages` nginx, `validation`, `projects`, `where` and `repositories` git, `events` nothing,
+//! the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
@@ -17,6 +18,7 @@ mod ledger;
 mod load;
 mod packages;
 mod process;
+mod projects;
 mod purging;
 mod redis;
 mod repositories;
@@ -34,7 +36,7 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 13] = [
+const MEASURES: [Measure; 14] = [
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
@@ -46,6 +48,7 @@ const MEASURES: [Measure; 13] = [
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
     ("validation", "from an ingest to its build, and a thousand idle branches", validation::measure),
+    ("projects", "green for one of 10,000 projects, on a line of 10,000 red commits", projects::measure),
     ("where", "where a change is, among 100,000 artifacts and 10,000 pull requests", whereabouts::measure),
     ("repositories", "histories of 25,000 and of a million commits, beside git tag --contains", repositories::measure),
 ];

@@ -70,8 +70,11 @@ fn golden_commands_events_and_rows_of_projects() {
     let report = CheckResult { check: Label::default(), colour: Colour::Red, at: NOW, id: 0, link: None };
     let (build, error) = (BuildId::of_report(&id("c"), &report), Some(Label::new("the file is empty")));
     let unreadable = NewResults { build, commit: id("c"), degrees: Vec::new(), base: None, error };
-    let turns =
-        ProjectTurns { request: RequestNumber::new(1), red: ProjectSet::from_iter([2]), green: ProjectSet::default() };
+    let turns = ProjectTurns {
+        request: RequestNumber::new(1),
+        red: ProjectSet::from_iter([2, 4, 6, 31]),
+        green: ProjectSet::default(),
+    };
     let story = vec![
         ("configured", Action::Configure { slots: 1 }),
         (

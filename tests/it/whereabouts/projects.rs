@@ -34,7 +34,7 @@ fn an_environment_waits_for_its_own_project() {
         format!("cart-production: it runs {old:.7}, 1 commit older; {new:.7} is green for cart")
     );
     deploy("search-production");
-    assert_eq!(team.find("#2")["waiting_for"]["reason"], format!("{new:.7} is red for search, with the degree 1"));
+    assert_eq!(team.find("#2")["waiting_for"]["reason"], format!("{new:.7} is red for search, with degree 1"));
     assert_eq!(wait("search-production").code, 4);
     let cart = wait("cart-production");
     assert!(cart.code == 3 && cart.remarks.contains("green for cart"), "{cart:?}");
@@ -59,22 +59,46 @@ fn a_report_with_a_missing_or_contradictory_file_still_gives_the_verdict_of_the_
 #[test]
 fn ten_changes_among_10000_projects_add_under_10_kb_also_if_half_of_them_are_broken() {
     let team = Team { trunk: Trunk::start(1, CONFIG) };
-    let build = |repaired: u32| {
+    let build = |repaired: u32, step: usize| {
         let project = |number: u32| {
             let degree = u32::from(number % 2 == 1 && number > 2 * repaired);
             json!({"name": format!("{}{number:04}", "services/".repeat(12)), "degree": degree})
         };
-        let file = json!({"projects": (0..10_000).map(project).collect::<Value>()});
+        let file = json!({"projects": (0..10_000).step_by(step).map(project).collect::<Value>()});
         report_red(&team, &team.trunk.commit("A change"), &file.to_string())["request"]["results"].take()
     };
     let get = |path: &str| send(team.trunk.node(), "GET", path, &Value::Null);
-    build(0);
-    let events = get("/cluster/ledger/verification").json()["events"].take();
-    assert_eq!(build(10), json!({"listed": 10_000, "broken": 4_990, "base": null, "error": null}));
-    let added = get(&format!("/events?since={events}")).text;
-    assert!(added.contains("results_recorded") && added.len() < 10_000, "{added}");
+    build(0, 1);
+    for (step, listed, broken) in [(1, 10_000, 4_990), (2, 5_000, 0)] {
+        let events = get("/cluster/ledger/verification").json()["events"].take();
+        assert_eq!(build(10, step), json!({"listed": listed, "broken": broken, "base": null, "error": null}));
+        let added = team
+            .trunk
+            .node()
+            .send("GET", &format!("/events?since={events}"), &[("accept", "application/json")], &[])
+            .text;
+        assert!(added.contains("results_recorded") && added.len() < 10_000, "{added}");
+    }
 
     let red = format!("{QUEUE}/requests/2/projects?colour=red&limit=1000");
     let second_page = get(&format!("{red}&page={}", get(&red).json()["next"].as_str().unwrap())).json();
     assert!(second_page["items"][0]["name"].as_str().unwrap().ends_with("/2021"));
+}
+
+#[test]
+fn neither_a_later_base_nor_a_replaced_report_makes_a_project_green() {
+    let trunk = Trunk::start(1, CONFIG);
+    let [broken, repaired] = ["Break it", "Repair it"].map(|title| trunk.commit(title));
+    trunk.post("/requests", &json!({"commit": repaired, "colour": "green"}));
+    for (file, degree) in [
+        (json!({"projects": [{"name": "cart", "degree": 0}]}), json!(0.0)),
+        (json!({"projects": [], "others": "unaffected", "base": repaired}), Value::Null),
+    ] {
+        let results = json!({"text": file.to_string()});
+        trunk.post(
+            "/requests",
+            &json!({"commit": broken, "colour": "red", "finished_at": "2026-01-01T00:00:00Z", "results": results}),
+        );
+        assert_eq!(trunk.get(&format!("/commits/{broken}?project=cart")).json()["degree"], degree);
+    }
 }

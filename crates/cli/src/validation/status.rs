@@ -68,7 +68,7 @@ async fn causes(
         let page = client.project_verdicts(&queue.name, failed.number, Some(Colour::Red), &query, consistency).await?;
         let names = page.items.iter().map(|project| &*project.name).chain(page.next.map(|_| "and more"));
         rows.extend((!page.items.is_empty()).then(|| ("broken", names.collect::<Vec<_>>().join(", "))));
-        rows.extend(results.error.iter().map(|error| ("error", format!("cannot read its results: {error}"))));
+        rows.extend(results.error.iter().map(|error| ("error", format!("its results cannot be read: {error}"))));
     }
     Ok(rows)
 }

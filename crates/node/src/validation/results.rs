@@ -44,14 +44,22 @@ pub(super) async fn record(
         Ok(Err(error)) => unreadable(&error.to_string()),
         Ok(Ok(file)) => match numbered(queue, actor, &file).await? {
             Some(degrees) => {
-                let base = file.base.as_ref().or(origin.base).filter(|_| file.are_others_unaffected);
-                NewResults { degrees, base: base.cloned(), ..empty }
+                NewResults { degrees, base: queue.read(|state| base_of(state, origin, &file)).await?, ..empty }
             }
             None => unreadable(&format!("the file has a new project, and the queue has {KNOWN_PROJECTS_MAX} already")),
         },
     };
     queue.submit(actor, Action::RecordResults(results)).await?;
     Ok(())
+}
+
+/// The commit whose verdicts the projects keep that a file leaves out.
+///
+/// A later commit is none: tools that compare with the merge base find nothing affected then, whatever is broken.
+fn base_of(state: &LocalState<'_>, origin: &Origin<'_>, file: &ResultsFile) -> Result<Option<CommitId>, LedgerError> {
+    let Some(base) = file.base.as_ref().or(origin.base).filter(|_| file.are_others_unaffected) else { return Ok(None) };
+    let is_later = state.position(base)?.zip(state.position(origin.commit)?).is_some_and(|(base, own)| base > own);
+    Ok((!is_later).then(|| base.clone()))
 }
 
 /// The degrees of a file by number. New projects are added; `None` if the queue has no room for them.

@@ -53,7 +53,7 @@ fn the_verdict_of_the_repository_does_not_wait_for_the_analysis() {
     fs::write(shop.path("go"), "").unwrap();
     shop.start_node();
     until("the unaffected project is green", || wait_code(&shop, &commit, "checkout") == 0);
-    assert!(shop.text(&["why", "--project", "search"]).contains("is red for search, with the degree 0.5"));
+    assert!(shop.text(&["why", "--project", "search"]).contains("is red for search, with degree 0.5"));
 }
 
 #[test]
@@ -63,6 +63,7 @@ fn a_stale_or_broken_file_gives_no_verdicts_and_why_names_the_cause() {
     shop.build();
     for (build, analyze, cause) in [
         ("", "true", "--analyze has not written"),
+        (&*format!("{WRITE}; kill -9 $$"), "true", "no results"),
         ("true", &*format!("{WRITE}; exit 3"), "--analyze has failed (exit status: 3)"),
         (r#"printf '{\n"projects": [' > "$STOVEPIPE_RESULTS""#, WRITE, "cut off in line 2"),
         (r#"truncate -s 1G "$STOVEPIPE_RESULTS""#, WRITE, "larger than 8 MiB"),

@@ -39,8 +39,8 @@ pub(super) struct Attempt<'a, 'worker> {
     secret: &'a str,
     output: Output,
     heartbeat: Heartbeat<'a>,
-    /// Set once the command has exited by itself. One that was cut short may have written a part of its results.
-    results: Option<ProjectResults<'a>>,
+    /// A build that was killed may have written only a part of its results, so those do not count.
+    has_exited_by_itself: bool,
 }
 
 /// How an attempt has ended.
@@ -53,7 +53,7 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
     pub(super) fn new(worker: &'a mut Worker<'worker>, assignment: &'a Assignment, secret: &'a str) -> Self {
         let output = Output::default();
         let heartbeat = Heartbeat::new(worker.client, assignment, secret, output.clone());
-        Self { worker, assignment, secret, output, heartbeat, results: None }
+        Self { worker, assignment, secret, output, heartbeat, has_exited_by_itself: false }
     }
 
     /// Returns when the nodes have the outcome.
@@ -62,7 +62,9 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         let name = format!("{} (request {request}, attempt {attempt})", short(head));
         self.worker.printer.remark(format!("plimsoll: building {name}"));
         let ending = self.build().await.map_err(Failure::request(format!("continue to build {name}")))?;
-        if let Some(results) = &mut self.results {
+        let mut results =
+            self.has_exited_by_itself.then(|| ProjectResults::of_build(self.worker, self.assignment, self.secret));
+        if let Some(results) = &mut results {
             self.heartbeat.during(results.send_early()).await;
         }
         let ValidationRequest { state, degree, .. } =
@@ -75,7 +77,7 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         });
         self.worker.printer.answer(&value, || format!("{name} {}: {detail}", outcome.replace('_', " ")))?;
         self.worker.printer.flush()?;
-        if let Some(results) = self.results {
+        if let Some(results) = results {
             results.complete(self.worker, degree.is_some()).await;
         }
         Ok(ending)
@@ -110,9 +112,6 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
         self.heartbeat.announce_start();
         let ending = self.supervise(&mut group).await;
         self.heartbeat.during(group.terminate()).await;
-        if let Ok(Ending { outcome: AttemptOutcome::Succeeded | AttemptOutcome::Failed, .. }) = ending {
-            self.results = Some(ProjectResults::of_build(self.worker, self.assignment, self.secret));
-        }
         ending
     }
 
@@ -171,8 +170,10 @@ impl<'a, 'worker> Attempt<'a, 'worker> {
             }
         };
         // Shells report a signal as 128 plus its number.
-        let lag = if status.code().is_none_or(|code| code > 128) { SHUTDOWN_LAG_AFTER_SIGNAL } else { SHUTDOWN_LAG };
+        let is_killed = status.code().is_none_or(|code| code > 128);
+        let lag = if is_killed { SHUTDOWN_LAG_AFTER_SIGNAL } else { SHUTDOWN_LAG };
         let is_shutdown = self.heartbeat.during(shutdown.is_requested_within(lag)).await;
+        self.has_exited_by_itself = !is_killed && !is_shutdown;
         Ok(if is_shutdown { Ending::returned() } else { Ending::of_exit(status) })
     }
 

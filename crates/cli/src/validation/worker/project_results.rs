@@ -59,7 +59,7 @@ impl<'a> ProjectResults<'a> {
             (None, None) => return,
         };
         worker.printer.remark(match recorded {
-            Ok(ResultsSummary { error: Some(cause), .. }) => format!("plimsoll: the results give no verdicts: {cause}"),
+            Ok(ResultsSummary { error: Some(cause), .. }) => format!("plimsoll: the results cannot be read: {cause}"),
             Ok(ResultsSummary { listed, broken, .. }) => format!("plimsoll: broken projects: {broken} of {listed}"),
             Err(failure) => format!("plimsoll: {}", failure.summary()),
         });

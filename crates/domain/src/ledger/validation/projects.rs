@@ -22,5 +22,5 @@ pub use degree_log::{DegreeLog, DegreePage};
 pub use index::ProjectIndex;
 pub use layers::Layers;
 pub use one_project::ProjectVerdicts;
-pub use results::{BuildId, KNOWN_PROJECTS_MAX, LISTED_PROJECTS_MAX, NewResults, ProjectTurns, Results, ResultsFile};
-pub use set::{ProjectNumber, ProjectSet};
+pub use results::{BuildId, LISTED_PROJECTS_MAX, NewResults, ProjectTurns, Results, ResultsFile};
+pub use set::{KNOWN_PROJECTS_MAX, ProjectNumber, ProjectSet};

@@ -106,12 +106,15 @@ impl<State: Rows> QueueState<'_, State> {
         read!(self, Results(build))
     }
 
-    /// The results of the build that gave a request its verdict. Where jobs report, that is the commit's newest report of this colour.
+    /// The results of the build that gave a request its verdict. Where jobs report, only the commit's newest report is known.
     pub fn results_of(&self, request: &Request) -> Result<Option<Results>, State::Error> {
         let Some((verdict, last)) = request.verdict().zip(request.attempts.last()) else { return Ok(None) };
         // Only a reported verdict has had no slot.
         if request.admitted_at.is_some() {
             return self.results(BuildId::of_attempt(last.mark));
+        }
+        if self.commit_requests(&request.commit)?.and_then(|requests| requests.verdict) != Some(verdict) {
+            return Ok(None);
         }
         let checks = self.checks(&request.commit)?.unwrap_or_default();
         let report = checks.results.iter().find(|result| result.is_whole_verdict() && result.colour == verdict.colour);

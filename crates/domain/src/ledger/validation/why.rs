@@ -157,8 +157,8 @@ fn with_results<State: Rows>(
     let Some(project) = project.filter(|_| verdict.colour == Colour::Red) else {
         let addition = match results {
             Some(Results { error: Some(error), .. }) => format!("; its results cannot be read: {error}"),
-            Some(Results { broken, listed, .. }) if reason == Reason::Failed => {
-                format!("; broken projects: {broken} of the {} in its results", listed.count())
+            Some(Results { broken, listed, .. }) if reason == Reason::Failed && broken > 0 => {
+                format!("; its results list {broken} of {} projects as broken", listed.count())
             }
             _ => String::new(),
         };
@@ -167,7 +167,7 @@ fn with_results<State: Rows>(
     let name = project.name;
     let base =
         results.as_ref().filter(|results| !project.is_listed_in(results)).and_then(|results| results.base.as_ref());
-    let inherited = base.map(|base| format!(", which is unaffected since {}", base.short())).unwrap_or_default();
+    let inherited = base.map(|base| format!(", which has been unaffected since {}", base.short())).unwrap_or_default();
     Ok(match project.degree(commit) {
         Some(Degree::GREEN) => {
             let is_flaky = project.number.map_or(Ok(false), |number| state.was_broken_at_first(&request, number))?;
@@ -177,7 +177,7 @@ fn with_results<State: Rows>(
         }
         // A forced build may still change the verdict.
         _ if reason != Reason::Failed => (reason, predicate),
-        Some(degree) => (reason, format!("is red for {name}{inherited}, with the degree {}", degree.get())),
+        Some(degree) => (reason, format!("is red for {name}{inherited}, with degree {}", degree.get())),
         None => {
             (Reason::NoProjectVerdict, format!("is red, and has no verdict for {name}: {}", lack(results.as_ref())))
         }
@@ -192,7 +192,10 @@ fn lack(results: Option<&Results>) -> String {
         Some(Results { base: Some(base), .. }) => {
             format!("its results leave the project out, and their base {} has no verdict for it", base.short())
         }
-        Some(_) => r#"its results leave the project out, and lack either "others": "unaffected" or a base"#.to_owned(),
+        Some(_) => {
+            r#"its results leave the project out, which needs "others": "unaffected" and an earlier commit as base"#
+                .to_owned()
+        }
     }
 }
 

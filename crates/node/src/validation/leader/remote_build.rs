@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{
-    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Colour, Label, Request, Run,
+    Action, Attempt, AttemptEnd, AttemptId, AttemptOutcome, BuildId, Label, Request, Run,
 };
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_wire::http::v1::BuildResults;
@@ -109,11 +109,22 @@ impl RemoteBuild<'_> {
     async fn follow(&self, run: &Run, attempt: &Attempt) -> Result<(), QueueError> {
         match self.poll(run, attempt).await? {
             Polled::Ended(end) => {
-                // Before the outcome, because the next leader continues only attempts that are open.
-                if let Some(file) = self.fetch_results(run, end.outcome).await {
+                let outcome = end.outcome;
+                // Before the outcome, because the next leader continues only open attempts. A run that has timed out may have left a
+                // part of its results, so those do not count.
+                if outcome == AttemptOutcome::Failed
+                    && let Some(file) = self.results_of_red(run).await?
+                {
                     self.record_results(&file).await;
                 }
-                self.finish(self.with_log(run, end).await).await
+                self.finish(self.with_log(run, end).await).await?;
+                // Those of a green run only bring the names of projects, which are worth neither a delay nor a retry.
+                if outcome == AttemptOutcome::Succeeded
+                    && let Ok(Some(file)) = self.runner.results(&self.build, run).await
+                {
+                    self.record_results(&file).await;
+                }
+                Ok(())
             }
             Polled::Overdue(end) => {
                 // In the other order, the next leader could take the cancellation for a user's, and a timeout would not be red.
@@ -163,18 +174,18 @@ impl RemoteBuild<'_> {
         Ok(Polled::Overdue(AttemptEnd::new(outcome, &detail)))
     }
 
-    async fn fetch_results(&self, run: &Run, outcome: AttemptOutcome) -> Option<BuildResults> {
+    async fn results_of_red(&self, run: &Run) -> Result<Option<BuildResults>, QueueError> {
         let fetch = || self.runner.results(&self.build, run);
-        // A green run only brings the names of projects, which are not worth a delay.
-        if outcome.colour()? == Colour::Green {
-            return fetch().await.ok()?;
+        // A queue that has never had projects probably has no results now, and must not wait for them.
+        if self.queue.read(|state| state.project_count()).await? == 0 {
+            return Ok(fetch().await.unwrap_or_default());
         }
         let cause = match timeout(RESULTS_TIME_MAX, self.retry(Instant::now(), fetch)).await {
-            Ok(Ok(file)) => return file,
+            Ok(Ok(file)) => return Ok(file),
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("it was slow or rate limited for {} s", RESULTS_TIME_MAX.as_secs()),
         };
-        Some(BuildResults::Error(format!("the CI system did not deliver them: {cause}")))
+        Ok(Some(BuildResults::Error(format!("the CI system did not deliver them: {cause}"))))
     }
 
     async fn record_results(&self, file: &BuildResults) {

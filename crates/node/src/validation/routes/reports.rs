@@ -68,7 +68,10 @@ pub(super) async fn post_report(
     let arrival =
         known.iter().map(|result| result.at.after(Duration::from_nanos(1))).fold(writing.ledger.now(), Ord::max);
     let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival)?.at;
-    let result = CheckResult { check: Label::default(), colour, at, id: 0, link };
+    // Of two red reports with one time, the second counts if it brings results.
+    let tied = known.iter().find(|known| known.is_whole_verdict() && known.at == at);
+    let id = tied.filter(|_| colour == Colour::Red && report.results.is_some()).map_or(0, |tied| tied.id + 1);
+    let result = CheckResult { check: Label::default(), colour, at, id, link };
     let mut warning = None;
     // The results come first, so that no reader sees the verdict without them.
     if let Some(file) = &report.results {

@@ -223,7 +223,7 @@ async fn read<Value>(
 }
 
 /// Enablement says whether validation applies to a commit, not whether builds run. So a paused queue is enabled: a client could take
-/// `DISABLED` as leave to deploy without a verdict.
+/// `DISABLED` as permission to deploy without a verdict.
 fn enablement(state: &LocalState<'_>, spelling: Spelling<'_>) -> Result<proto::QueueEnablementStatus, LedgerError> {
     let oldest = state.queue()?.and_then(|queue| queue.line).map_or(Ok(None), |line| state.commit(line.first))?;
     Ok(proto::QueueEnablementStatus {

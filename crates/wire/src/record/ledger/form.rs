@@ -5,7 +5,7 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::environments::{EnvironmentName, EnvironmentUrl, Source};
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
 use plimsoll_domain::ledger::validation::{
-    AttemptOutcome, BuildId, Colour, CommitId, Degree, Label, LinePosition, Mark, ProjectName, ProjectSet, QueueName,
+    AttemptOutcome, BuildId, Colour, CommitId, Degree, Label, LinePosition, Mark, ProjectName, QueueName,
     RequestNumber, RequestState,
 };
 use plimsoll_domain::ledger::{Actor, Digest, Sequence};
@@ -85,7 +85,6 @@ scalars! {
     UnixNanos as String: |time| time.to_text(), |text| UnixNanos::parse(&text);
     QueueName as String: ToString::to_string, |text| QueueName::parse(text).ok();
     ProjectName as String: ToString::to_string, |text| ProjectName::parse(text).ok();
-    ProjectSet as Vec<u32>: ProjectSet::to_runs, |runs| ProjectSet::from_runs(&runs);
     Degree as u32: |degree| degree.billionths(), Degree::from_billionths;
     BuildId as String: |build| build.0.to_string(), |text| text.parse().ok().map(BuildId);
     CommitId as String: ToString::to_string, |text| CommitId::parse(&text).ok();

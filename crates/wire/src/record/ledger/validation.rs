@@ -148,3 +148,28 @@ impl Recorded for QueueRow {
         })
     }
 }
+
+/// The shorter one is written, so no set of 10,000 projects takes more than about 1.6 kB.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ProjectSetV1 {
+    Runs(Vec<u32>),
+    Bits(Vec<u32>),
+}
+
+impl Recorded for ProjectSet {
+    type Form = ProjectSetV1;
+
+    fn write(&self) -> ProjectSetV1 {
+        let (runs, bits) = (self.to_runs(), self.to_bits());
+        // Most runs take one byte, and most words five.
+        if runs.len() <= 5 * bits.len() { ProjectSetV1::Runs(runs) } else { ProjectSetV1::Bits(bits) }
+    }
+
+    fn read(set: ProjectSetV1) -> Result<Self, RecordError> {
+        match set {
+            ProjectSetV1::Runs(runs) => Self::from_runs(&runs).ok_or(RecordError::Name("ProjectSet")),
+            ProjectSetV1::Bits(bits) => Ok(Self::from_bits(&bits)),
+        }
+    }
+}

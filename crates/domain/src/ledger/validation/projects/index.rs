@@ -2,6 +2,7 @@
 //!
 //! The trunk of a large monorepo may be red for thousands of commits, which are too many rows to read for each answer.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -84,17 +85,20 @@ impl ProjectIndex {
         self.places.get(commit).copied()
     }
 
-    /// A copy that also has a commit outside of the line, and the place of that commit.
+    /// The index with a commit that may be outside of the line, and the place of that commit.
     pub(super) fn including<State: Rows>(
         &self,
         state: &QueueState<'_, State>,
         commit: &CommitId,
-    ) -> Result<(Self, Place), State::Error> {
+    ) -> Result<(Cow<'_, Self>, Place), State::Error> {
+        if let Some(place) = self.place_of(commit) {
+            return Ok((Cow::Borrowed(self), place));
+        }
         let mut index = self.clone();
         let mut stale = Vec::new();
         let place = index.add(commit, &mut stale);
         index.read_entries(state, stale)?;
-        Ok((index, place))
+        Ok((Cow::Owned(index), place))
     }
 
     fn follow_line<State: Rows>(

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::degree::Degree;
-use super::results::{KNOWN_PROJECTS_MAX, NewResults, ProjectTurns, Results};
+use super::results::{NewResults, ProjectTurns, Results};
+use super::set::KNOWN_PROJECTS_MAX;
 use crate::ledger::validation::event::Cause;
 use crate::ledger::validation::names::ProjectName;
 use crate::ledger::validation::queue_state::QueueState;

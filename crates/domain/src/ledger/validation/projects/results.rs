@@ -12,9 +12,6 @@ use crate::timestamp::UnixNanos;
 /// The most projects in one results file. If all their degrees change, the event has 90 kB.
 pub const LISTED_PROJECTS_MAX: usize = 10_000;
 
-/// The most names that a queue remembers, with those of renamed and removed projects. A list of projects reads them all.
-pub const KNOWN_PROJECTS_MAX: u32 = 100_000;
-
 /// The content of a results file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResultsFile {
@@ -33,7 +30,7 @@ impl BuildId {
     }
 
     pub fn of_report(commit: &CommitId, report: &CheckResult) -> Self {
-        Self(Digest::of(format!("{commit} {} {}", report.colour.name(), report.at.get()).as_bytes()))
+        Self(Digest::of(format!("{commit} {} {} {}", report.colour.name(), report.at.get(), report.id).as_bytes()))
     }
 }
 

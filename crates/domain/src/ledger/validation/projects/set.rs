@@ -5,6 +5,9 @@ use std::ops::Range;
 /// Projects are numbered from 0, in the order in which a queue has met them.
 pub type ProjectNumber = u32;
 
+/// The most names that a queue remembers, with those of renamed and removed projects. A list of projects reads them all.
+pub const KNOWN_PROJECTS_MAX: u32 = 100_000;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProjectSet(Vec<Range<ProjectNumber>>);
 
@@ -37,9 +40,21 @@ impl ProjectSet {
         let mut ranges: Vec<Range<ProjectNumber>> = Vec::new();
         for &[skipped, taken] in pairs {
             let start = ranges.last().map_or(0, |last| last.end).checked_add(skipped)?;
-            ranges.push(start..start.checked_add(taken)?);
+            ranges.push(start..start.checked_add(taken).filter(|end| *end <= KNOWN_PROJECTS_MAX)?);
         }
-        Some(Self(ranges))
+        runs.iter().skip(1).all(|run| *run > 0).then_some(Self(ranges))
+    }
+
+    /// Its bitmap, with 32 projects in a word. It is shorter than the runs of a scattered set.
+    pub fn to_bits(&self) -> Vec<u32> {
+        let mut words = vec![0; self.0.last().map_or(0, |last| last.end.div_ceil(32)) as usize];
+        self.iter().for_each(|project| words[project as usize / 32] |= 1 << (project % 32));
+        words
+    }
+
+    pub fn from_bits(words: &[u32]) -> Self {
+        let bits = words.iter().flat_map(|word| (0..32).map(move |bit| word >> bit & 1 == 1));
+        (0..).zip(bits).filter_map(|(project, is_set)| is_set.then_some(project)).collect()
     }
 }
 
@@ -62,6 +77,7 @@ mod tests {
         #[test]
         fn a_set_has_its_numbers_also_after_its_encoding(numbers in prop::collection::vec(0..40_u32, 0..40)) {
             let set = ProjectSet::from_runs(&ProjectSet::from_iter(numbers.clone()).to_runs()).unwrap();
+            prop_assert_eq!(&ProjectSet::from_bits(&set.to_bits()), &set);
             prop_assert!((0..42).all(|number| set.contains(number) == numbers.contains(&number)));
             prop_assert!(set.iter().eq((0..42).filter(|number| numbers.contains(number))));
         }

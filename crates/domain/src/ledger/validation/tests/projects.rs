@@ -54,7 +54,7 @@ fn a_broken_project_stays_red_while_later_builds_leave_it_out() {
     trunk.report_red('C', &[("cart", 0.0)], Some('B'));
     assert_eq!(
         trunk.why_for('C', "search"),
-        "4343434 is red for search, which is unaffected since 4242424, with the degree 0.25."
+        "4343434 is red for search, which has been unaffected since 4242424, with degree 0.25."
     );
     assert_eq!(trunk.degree('C', "checkout"), Some(0.0));
 }

@@ -264,7 +264,11 @@ async fn a_token_without_requests_sends_none_until_its_reset() {
 async fn polling_an_unchanged_run_is_free() {
     let setup = Setup::new(&[&[(0, "in_progress"), (90, "completed:success")]]).await;
     setup.validate(&[Succeeded]).await;
-    assert_eq!(5_000 - setup.github.state().remaining, 5, "the dispatch, two states, the jobs and the log");
+    assert_eq!(
+        5_000 - setup.github.state().remaining,
+        6,
+        "the dispatch, two states, the jobs, the log and the artifacts"
+    );
 }
 
 #[tokio::test(start_paused = true)]
