@@ -39,6 +39,10 @@ fn an_environment_waits_for_its_own_project() {
     let cart = wait("cart-production");
     assert!(cart.code == 3 && cart.remarks.contains("green for cart"), "{cart:?}");
     assert_eq!(team.succeeds(&["compare", "cart-production"]).json()["to"]["commit"], new);
+
+    let page = |query: &str| team.trunk.node().get(&format!("/console/trunk?queue=web/main{query}")).text;
+    assert!(page("").contains("project=search") && !page("").contains("project=cart"), "it links what is broken");
+    assert!(page("&project=cart").contains("Green for this project"));
 }
 
 #[test]

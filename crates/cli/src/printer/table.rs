@@ -5,13 +5,19 @@ use super::lines::one_line;
 /// A cell whose value is unknown or absent.
 pub(crate) const NOTHING: &str = "-";
 
+/// A longer cell at the end of its row does not widen its column, so that it pushes no other cells off the screen.
+const LAST_CELL_WIDTH_MAX: usize = 80;
+
 /// Rows as lines of text, with each column as wide as its widest cell. A cell stays in its line, whatever it holds.
 pub(crate) fn table<const COLUMNS: usize>(rows: impl IntoIterator<Item = [String; COLUMNS]>) -> String {
     let rows: Vec<[String; COLUMNS]> = rows.into_iter().map(|row| row.map(|cell| one_line(&cell))).collect();
     let mut widths = [0; COLUMNS];
     for row in &rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
+        let last = row.iter().rposition(|cell| !cell.is_empty());
+        for (column, width) in row.iter().map(|cell| cell.chars().count()).enumerate() {
+            if Some(column) != last || width <= LAST_CELL_WIDTH_MAX {
+                widths[column] = widths[column].max(width);
+            }
         }
     }
     let line = |row: &[String; COLUMNS]| {

@@ -82,7 +82,10 @@ async fn numbered(
     Ok(Some(all.into_iter().zip(file.projects.values().copied()).collect()))
 }
 
-/// `None` unless all have one.
-fn numbers(state: &LocalState<'_>, names: &[ProjectName]) -> Result<Option<Vec<ProjectNumber>>, LedgerError> {
+/// The numbers of projects; `None` unless all have one.
+pub(super) fn numbers(
+    state: &LocalState<'_>,
+    names: &[ProjectName],
+) -> Result<Option<Vec<ProjectNumber>>, LedgerError> {
     names.iter().map(|name| state.project(name)).collect()
 }

@@ -62,6 +62,9 @@ impl Verdicts<'_> {
     /// A misspelled project is green wherever unaffected ones are, so its verdicts alone would not give it away.
     pub(crate) fn warning(&self) -> Option<String> {
         let unknown = self.project.as_ref().filter(|project| project.number.is_none())?;
-        Some(format!("no results of {} have listed the project {:?}: check its name", self.state.name, unknown.name))
+        Some(format!(
+            "no results of {} have listed the project {:?} so far: check its name",
+            self.state.name, unknown.name
+        ))
     }
 }

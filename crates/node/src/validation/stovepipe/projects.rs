@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use plimsoll_domain::ledger::validation::{LISTED_PROJECTS_MAX, ProjectName, Request, RequestState};
 use plimsoll_wire::http::v1::ProjectVerdict;
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::history::{millis, summary};
 use super::listing::page_size;
 use super::proto::{GetProjectStatusByIdResponse, GetProjectStatusByUriResponse, ProjectValidation};
 use super::spelling::Spelling;
-use super::status::{invalid, status};
+use super::status::{invalid, status, with_project_warning};
 use crate::validation::project_list::Selection;
 use crate::validation::queue_handle::QueueHandle;
+use crate::validation::results::numbers;
 
 /// The arguments that both calls have.
 pub(super) struct ProjectQuery {
@@ -27,7 +28,7 @@ impl ProjectQuery {
         queue: &QueueHandle,
         request: &Request,
         spelling: Spelling<'_>,
-    ) -> Result<GetProjectStatusByIdResponse, Status> {
+    ) -> Result<Response<GetProjectStatusByIdResponse>, Status> {
         let checksum = self.checksum(queue, request);
         let selection = self.selection(&checksum)?;
         let response = queue.read_with_index(|state, index| {
@@ -49,7 +50,8 @@ impl ProjectQuery {
                     .max(results.map_or(0, |results| millis(results.recorded_at))),
             })
         });
-        response.await.map_err(status)
+        let known = queue.read(|state| numbers(state, &selection.named)).await.map_err(status)?;
+        Ok(with_project_warning(response.await.map_err(status)?, known.is_none()))
     }
 
     fn selection(&self, checksum: &str) -> Result<Selection, Status> {

@@ -9,7 +9,6 @@ use plimsoll_domain::ledger::Actor;
 use plimsoll_domain::ledger::validation::{CommitId, ProjectName, QueueName, RequestNumber};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::WallClock;
-use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
 use super::history::{histories_of_commit, history, millis};
@@ -18,7 +17,7 @@ use super::projects::ProjectQuery;
 use super::proto::stovepipe_server::Stovepipe;
 use super::proto::{self, QueueEnablement};
 use super::spelling::Spelling;
-use super::status::{invalid, status};
+use super::status::{invalid, status, with_project_warning};
 use crate::app::App;
 use crate::http::access::{Caller, Scope};
 use crate::http::extract::wants_latest;
@@ -118,13 +117,7 @@ impl Stovepipe for StovepipeService {
             closest_containing_commit_uri: Spelling::of_commit(&call.desired_commit_uri).commit(green.commit),
             request_id: green.request_id,
         });
-        let mut response = Response::new(message.unwrap_or_default());
-        if found.warning.is_some() {
-            // Without the name, which need not be ASCII.
-            let warning = MetadataValue::from_static("no results of the queue have listed this project");
-            response.metadata_mut().insert("plimsoll-warning", warning);
-        }
-        Ok(response)
+        Ok(with_project_warning(message.unwrap_or_default(), found.warning.is_some()))
     }
 
     async fn get_project_status_by_id(
@@ -136,7 +129,7 @@ impl Stovepipe for StovepipeService {
         let number = request_number(&queue.settings.name, &call.request_id)?;
         let request = read(queue, &headers, |state| state.request(number)).await?.ok_or_else(request_not_found)?;
         let query = ProjectQuery { projects: call.projects, page_size: call.page_size, page_token: call.page_token };
-        Ok(Response::new(query.answer(queue, &request, Spelling::of_request(&call.request_id)).await?))
+        query.answer(queue, &request, Spelling::of_request(&call.request_id)).await
     }
 
     async fn get_project_status_by_uri(
@@ -149,7 +142,7 @@ impl Stovepipe for StovepipeService {
         let request = read(queue, &headers, |state| state.latest_request(&commit)).await?;
         let request = request.ok_or_else(commit_has_no_request)?;
         let query = ProjectQuery { projects: call.projects, page_size: call.page_size, page_token: call.page_token };
-        Ok(Response::new(query.answer(queue, &request, Spelling::of_commit(&call.change_uri)).await?.into()))
+        Ok(query.answer(queue, &request, Spelling::of_commit(&call.change_uri)).await?.map(Into::into))
     }
 
     async fn get_queue_status(

@@ -4,7 +4,8 @@ use std::fmt::Display;
 
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_wire::problem::Kind;
-use tonic::{Code, Status};
+use tonic::metadata::MetadataValue;
+use tonic::{Code, Response, Status};
 
 use crate::http::error::ApiError;
 
@@ -26,6 +27,16 @@ pub(super) fn status(error: impl Into<ApiError>) -> Status {
         _ => Code::Internal,
     };
     Status::new(code, problem.detail)
+}
+
+/// A response to a call that may name projects. The warning lacks the name, which need not be ASCII.
+pub(super) fn with_project_warning<Message>(message: Message, has_unknown_project: bool) -> Response<Message> {
+    let mut response = Response::new(message);
+    if has_unknown_project {
+        let warning = MetadataValue::from_static("the call names a project that no results of the queue have listed");
+        response.metadata_mut().insert("plimsoll-warning", warning);
+    }
+    response
 }
 
 /// A field breaks a rule, such as "must not be empty".

@@ -66,8 +66,11 @@ impl<'a> ProjectVerdicts<'a> {
     pub fn queue(&self) -> Queue {
         let queue = self.index.queue.clone();
         let last_green = self.green_commits().next_back().and_then(|commit| self.verdict(commit)).or(queue.last_green);
-        let last_validated = self.index.line.iter().rev().find_map(|commit| self.verdict(commit));
-        Queue { last_validated: last_validated.or_else(|| last_green.clone()), last_green, ..queue }
+        let newest = queue.last_validated.map(|newest| newest.position);
+        // An earlier green does not make the project green while a red commit after it has no verdict for it.
+        let is_current = |last: &LineVerdict| last.verdict.colour == Colour::Red || Some(last.position) == newest;
+        let last_validated = self.index.line.iter().rev().find_map(|commit| self.verdict(commit)).filter(is_current);
+        Queue { last_validated, last_green, ..queue }
     }
 
     /// Gives each commit without a degree of its own that of its base. Each is visited once, and a cycle gets no degree.

@@ -66,6 +66,7 @@ fn a_base_that_is_unknown_or_unbuilt_or_the_commit_itself_makes_nothing_green() 
         trunk.report('A', Green);
         trunk.report_red('C', &[], base);
         assert_eq!(trunk.degree('C', "cart"), None, "{base:?}");
+        assert_eq!(trunk.with_project("cart", |verdicts| verdicts.queue().colour()), None);
         assert!(trunk.why_for('C', "cart").contains("has no verdict for cart: its results leave the project out"));
     }
 }

@@ -21,9 +21,12 @@ async fn projects_come_by_name_or_in_the_order_asked_and_a_page_token_belongs_to
     let (fixture, _) = with_results().await;
     let page = async |projects: &str, page_token: &str| {
         let [queue, request_id, page_token] = ["reported", "1", page_token].map(str::to_owned);
+        let has_unknown = projects.contains('x');
         let projects = projects.chars().map(String::from).collect();
         let call = GetProjectStatusByIdRequest { queue, request_id, projects, page_size: 2, page_token };
-        let page = outcome(fixture.client("reader").await.get_project_status_by_id(call).await)?;
+        let reply = fixture.client("reader").await.get_project_status_by_id(call).await;
+        assert!(reply.iter().all(|reply| reply.metadata().contains_key("plimsoll-warning") == has_unknown));
+        let page = outcome(reply)?;
         assert_eq!(page.request_id, "1");
         Ok((page.projects.into_iter().map(|one| one.project).collect::<String>(), page.next_page_token))
     };
