@@ -19,7 +19,8 @@ fn report_red(team: &Team, commit: &str, file: &str) -> Value {
 
 #[test]
 fn an_environment_waits_for_its_own_project() {
-    let team = Team { trunk: Trunk::start(1, CONFIG) };
+    let mut team = Team { trunk: Trunk::empty() };
+    team.trunk.serve(1, &format!("anon_read = 'acme'\n{}", team.trunk.queue_table("main", CONFIG)));
     let [old, new] = ["One (#1)", "Two (#2)"].map(|title| team.trunk.commit(title));
     report_red(&team, &new, r#"{"projects": [{"name": "cart", "degree": 0}, {"name": "search", "degree": 1}]}"#);
     let deploy = |name: &str| team.put(&format!("/environments/{name}"), &json!({"commit": format!("acme/web@{old}")}));

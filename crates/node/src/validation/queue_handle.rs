@@ -88,7 +88,11 @@ impl QueueHandle {
     ) -> Result<Value, LedgerError> {
         let known = {
             let mut known = self.project_index.lock().await;
-            *known = self.read(|state| self.current_index(state, &known)).await?;
+            let tenant = &self.ledger.ledger().tenant(&self.settings.tenant);
+            // Not within `read`, where each event of a busy queue would discard the work. An error that lasts comes again below.
+            if let Ok(newer) = self.current_index(&QueueState { tenant, name: &self.settings.name }, &known) {
+                *known = newer;
+            }
             Arc::clone(&known)
         };
         self.read(|state| read(state, &*self.current_index(state, &known)?)).await
@@ -109,6 +113,7 @@ impl QueueHandle {
             let event = self.event(sequence)?;
             // The number alone would not do: a replica that was replaced may have another event under it.
             if event.queue == *known.queue() {
+                events.reverse();
                 return known.updated(state, &events).map(Arc::new);
             }
             sequence = event.previous;

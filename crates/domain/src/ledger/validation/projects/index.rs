@@ -46,8 +46,9 @@ impl Entry {
 }
 
 impl ProjectIndex {
+    /// Events may be applied meanwhile: the queue is read first, so an update reads again all that they have changed.
     pub fn read<State: Rows>(state: &QueueState<'_, State>) -> Result<Self, State::Error> {
-        let index = Self::default().updated(state, &[])?;
+        let index = Self { queue: state.queue()?.unwrap_or_default(), ..Self::default() }.updated(state, &[])?;
         Ok(Self { entries_at_first: index.entries.len(), ..index })
     }
 
@@ -55,14 +56,15 @@ impl ProjectIndex {
         &self.queue
     }
 
-    /// The index after all later events of its queue, which may be in any order.
+    /// The index after the next events of its queue, oldest first.
     pub fn updated<State: Rows>(&self, state: &QueueState<'_, State>, events: &[Event]) -> Result<Self, State::Error> {
         if self.entries.len() > self.entries_at_first + LINE_COMMITS_MAX {
             return Self::read(state);
         }
-        let mut index = Self { queue: state.queue()?.unwrap_or_default(), ..self.clone() };
+        let mut index = self.clone();
         let mut stale = Vec::new();
         for event in events {
+            index.queue.clone_from(&event.queue);
             let mut commits: Vec<_> = event.requests.iter().map(|request| &request.commit).collect();
             match &event.cause {
                 Cause::LineUpdated(update) => {
