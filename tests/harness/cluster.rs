@@ -17,7 +17,7 @@ use crate::disk::Disk;
 use crate::history::{Artifact, Copy};
 use crate::hosts::{Authority, Network};
 use crate::machine::command;
-use crate::node::{Answer, Client, Node, Start};
+use crate::node::{Answer, Client, Node, Start, binary};
 
 /// The most time for anything that is waited for: far beyond what a busy machine needs.
 pub const BOUND: Duration = Duration::from_secs(120);
@@ -154,11 +154,19 @@ impl Cluster {
     /// # Panics
     /// If it does not come up.
     pub fn start_with(&self, number: u8, tls: &Path) {
+        self.start_program(binary(), number, tls);
+    }
+
+    /// Starts a node with another program, such as that of a release.
+    ///
+    /// # Panics
+    /// If it does not come up.
+    pub fn start_program(&self, program: &Path, number: u8, tls: &Path) {
         let site = self.site(number);
         let peer = self.peer_address(number);
         let seeds: Vec<String> = self.numbers().map(|number| self.peer_address(number)).collect();
         let tls = tls.to_str().expect("temporary paths are Unicode");
-        let start = Start::on(&self.data(number))
+        let start = Start::of_program(program, &self.data(number))
             .at(&format!("{}:7171", self.network.host(number).address()))
             .log_to(&site.folder.join("log"))
             .arguments(&["--peer-listen", &peer, "--advertise", &peer, "--seed", &seeds.join(",")])

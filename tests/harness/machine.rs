@@ -4,11 +4,29 @@ use std::env;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::process::Command;
+use std::time::Duration;
 
 /// How often a crash test crashes: `PLIMSOLL_TEST_ROUNDS` times, or twice by default.
 #[must_use]
 pub fn rounds() -> u32 {
     env::var("PLIMSOLL_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(2)
+}
+
+/// How long a soak test runs: `PLIMSOLL_TEST_MINUTES`. Without that it runs its [`rounds`].
+#[must_use]
+pub fn soak_time() -> Option<Duration> {
+    env::var("PLIMSOLL_TEST_MINUTES").ok()?.parse().ok().map(Duration::from_mins)
+}
+
+/// A line of a process's status in MiB, such as `VmHWM`.
+///
+/// # Panics
+/// If the process has ended.
+#[must_use]
+pub fn memory_mib(process: u32, name: &str) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("the process runs");
+    let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).expect("Linux tells it");
+    line.trim().trim_end_matches(" kB").parse::<f64>().expect("a number") / 1_024.0
 }
 
 /// From this number of rounds on, tests may take minutes. `cargo verify --long` sets this number.

@@ -48,6 +48,12 @@ pub fn binary() -> &'static Path {
     })
 }
 
+/// The program of an earlier release, if `PLIMSOLL_TEST_OLD_BINARY` names one.
+#[must_use]
+pub fn old_binary() -> Option<PathBuf> {
+    std::env::var_os("PLIMSOLL_TEST_OLD_BINARY").map(PathBuf::from)
+}
+
 /// Builds a package or a program in the profile of this process. Returns the folder of that profile.
 pub(crate) fn build(what: [&str; 2]) -> PathBuf {
     // Tests lie in target/<profile>/deps, programs beside what they run.
@@ -156,7 +162,13 @@ impl Start {
     /// A node on a data directory, on any free port.
     #[must_use]
     pub fn on(data: &Path) -> Self {
-        let mut command = Command::new(binary());
+        Self::of_program(binary(), data)
+    }
+
+    /// The same with another program, such as that of a release.
+    #[must_use]
+    pub fn of_program(program: &Path, data: &Path) -> Self {
+        let mut command = Command::new(program);
         command.args(["serve", "--data-dir"]).arg(data);
         let tokens = format!(
             "acme:{TOKEN}:read+write+admin,acme:{READ_TOKEN}:read,other:{OTHER_TOKEN},acme:{BACKUP_TOKEN}:backup"

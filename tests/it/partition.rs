@@ -5,6 +5,7 @@
 //! data exists, no status has replaced a later one, and no known ref was reported as unknown.
 
 mod answers;
+mod backups;
 mod builds;
 mod clocks;
 mod cuts;
@@ -19,8 +20,10 @@ mod planes;
 mod processes;
 mod purging;
 mod pushes;
+mod reports;
 mod sizes;
 mod strangers;
+mod upgrade;
 mod uploads;
 
 use plimsoll_tests::cluster::{BOUND, Cluster, until};

@@ -1,9 +1,7 @@
-//! A branch that gets commits, and a worker that builds them, while a test does something to the nodes.
+//! A branch that gets pushes and force pushes, and a worker that builds them, while a test does something to the nodes.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
 
 use plimsoll_tests::cli::{Background, text};
@@ -11,7 +9,7 @@ use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::trunk::{QUEUE, Trunk};
 use serde_json::{Value, json};
 
-use super::load::End;
+use super::load::repeating;
 
 /// Between two commits.
 const PAUSE: Duration = Duration::from_millis(700);
@@ -20,24 +18,23 @@ const PAUSE: Duration = Duration::from_millis(700);
 const BUILD: &str = r#"
     echo "$STOVEPIPE_METADATA" >> "$TEST/builds"
     echo "testing $STOVEPIPE_HEAD_URI"
-    test "$(git log -1 --format=%s)" = good
+    echo '{"projects": [{"name": "cart", "degree": 0}]}' > "$STOVEPIPE_RESULTS"
+    git log -1 --format=%s | grep -q ^good
 "#;
 
 /// See the module.
 pub(super) struct Builds {
-    trunk: Trunk,
-    is_over: AtomicBool,
+    pub(super) trunk: Trunk,
 }
 
 impl Builds {
-    pub(super) fn new() -> Self {
+    /// `more` makes further tables of the configuration.
+    pub(super) fn new(more: impl FnOnce(&Trunk) -> String) -> Self {
         let trunk = Trunk::empty();
         trunk.commit("good");
-        trunk.write(
-            "plimsoll.toml",
-            &trunk.queue_table("main", "poll_s = 1\nlease_s = 10\npromote = 'refs/heads/green'"),
-        );
-        Self { trunk, is_over: AtomicBool::new(false) }
+        let settings = "repository = 'acme/web'\npoll_s = 1\nlease_s = 10\npromote = 'refs/heads/green'";
+        trunk.write("plimsoll.toml", &(trunk.queue_table("main", settings) + &more(&trunk)));
+        Self { trunk }
     }
 
     /// The arguments that give a node the queue.
@@ -45,28 +42,27 @@ impl Builds {
         ["--config", text(&self.trunk.path("plimsoll.toml")).to_owned().leak()]
     }
 
-    /// Commits and builds while something happens, and then until a good head is green.
-    pub(super) fn meanwhile(&self, cluster: &Cluster, happens: impl FnOnce()) {
+    /// Commits and builds while something happens, and then until a good head is green. Returns the number of the last pull request.
+    pub(super) fn meanwhile(&self, cluster: &Cluster, happens: impl FnOnce()) -> usize {
         let urls: Vec<String> = cluster.numbers().map(|number| cluster.url(number)).collect();
         let worker = cluster.network.as_client(|| Background::start(self.trunk.worker_at(&urls, BUILD)));
         worker.discard_output();
-        thread::scope(|scope| {
-            scope.spawn(|| {
-                let titles = ["good", "good", "broken"].into_iter().cycle();
-                for title in titles.take_while(|_| !self.is_over.load(Ordering::SeqCst)) {
-                    self.trunk.commit(title);
-                    thread::sleep(PAUSE);
-                }
-            });
-            let _end = End(&self.is_over);
-            happens();
-        });
+        let mut pull_requests = 0;
+        let push = |_| {
+            pull_requests += 1;
+            if pull_requests % 7 == 0 {
+                self.trunk.git(&["reset", "--hard", "HEAD~2"]);
+            }
+            self.trunk.commit(&format!("{} (#{pull_requests})", ["broken", "good", "good"][pull_requests % 3]));
+        };
+        repeating(cluster, PAUSE, push, happens);
         let head = self.trunk.commit("good");
         until("the head is green and promoted, and all slots are free", || {
             let is_done = |queue: Value| queue["promotion"]["commit"] == head && queue["building"] == json!([]);
             cluster.numbers().all(|number| is_done(cluster.get(number, QUEUE)))
         });
         assert_eq!(self.trunk.git(&["rev-parse", "green"]), head);
+        pull_requests
     }
 
     /// Flips a bit in each pack of a node's mirror.
@@ -96,7 +92,7 @@ impl Builds {
         assert!(builds.values().all(|count| *count == 1), "an attempt was built twice: {builds:?}");
         for (request, node) in requests.iter().zip(cluster.numbers().cycle()) {
             let attempts = request["attempts"].as_array().unwrap();
-            match (request["state"].as_str().unwrap(), request["title"].as_str().unwrap()) {
+            match (request["state"].as_str().unwrap(), request["title"].as_str().unwrap().split(' ').next().unwrap()) {
                 ("succeeded", "good") | ("failed", "broken") => {}
                 ("superseded" | "given_up", _) => continue,
                 _ => panic!("a wrong verdict, or none: {request}"),

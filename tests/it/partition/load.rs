@@ -2,11 +2,13 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
 use plimsoll_tests::cluster::{Cluster, until};
 use plimsoll_tests::history::{History, Outcome};
+use plimsoll_tests::machine::soak_time;
 use plimsoll_tests::trace::{pending, resolved, transition};
 
 /// Artifacts that all clients post to.
@@ -20,6 +22,36 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Between two posts of a client: a test is no measurement.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
+
+/// The pause of a client. A soak test has a fifth of the load, as it reads everything back at its end.
+pub(super) fn paced(pause: Duration) -> Duration {
+    if soak_time().is_some() { 5 * pause } else { pause }
+}
+
+/// The URLs of all nodes for the command line, beginning with one of them.
+pub(super) fn urls_from(cluster: &Cluster, first: u8) -> String {
+    let mut urls: Vec<String> = cluster.numbers().map(|number| cluster.url(number)).collect();
+    urls.rotate_left(usize::from(first) - 1);
+    urls.join(",")
+}
+
+/// Repeats the work of a client, at each node in turn, while something happens.
+pub(super) fn repeating(cluster: &Cluster, pause: Duration, mut work: impl FnMut(u8) + Send, happens: impl FnOnce()) {
+    let (running, is_running) = mpsc::channel::<()>();
+    let repeat = move || {
+        for number in cluster.numbers().cycle() {
+            work(number);
+            if is_running.recv_timeout(paced(pause)) == Err(RecvTimeoutError::Disconnected) {
+                return;
+            }
+        }
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| cluster.network.as_client(repeat));
+        let _running = running;
+        happens();
+    });
+}
 
 /// A ref that is known to be open.
 struct Open {
@@ -101,7 +133,7 @@ impl Load<'_> {
             let mut outcome = self.history.post(&client, &transition);
             // One emitter tries again what it knows nothing of, the next leaves it.
             while outcome == Outcome::Unknown && turn % 2 == 0 && !self.is_over.load(Ordering::SeqCst) {
-                thread::sleep(PAUSE);
+                thread::sleep(paced(PAUSE));
                 outcome = self.history.post(&client, &transition);
             }
             if outcome.is_acknowledged() {
@@ -109,7 +141,7 @@ impl Load<'_> {
                 let opened = Open { artifact, key: id, number: 1_000_000 * u64::from(number) + turn + 1 };
                 self.open.lock().unwrap().push(opened);
             }
-            thread::sleep(PAUSE);
+            thread::sleep(paced(PAUSE));
         }
     }
 }

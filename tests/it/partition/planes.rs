@@ -1,15 +1,23 @@
-//! Load on both planes at once, with packages and validation, while one node after another is struck.
+//! All that a node does at once, while one node after another is struck. With `PLIMSOLL_TEST_MINUTES=60` it is the soak test.
 
-use plimsoll_tests::cluster::Cluster;
+#![expect(clippy::print_stdout, reason = "a run of an hour has to show how far it has got")]
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::disk::Disk;
 use plimsoll_tests::history::History;
-use plimsoll_tests::machine::rounds;
+use plimsoll_tests::machine::{memory_mib, rounds, soak_time};
+use plimsoll_tests::node::Client;
+use serde_json::Value;
 
 use super::builds::Builds;
 use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
-use super::load::{PAUSE, under_load};
+use super::load::{Load, PAUSE, paced, under_load};
 use super::pushes::{self, Pushes};
-use super::{cluster, comes_to_rest};
+use super::reports::Reports;
+use super::{backups, cluster, comes_to_rest};
 
 /// Room for what an hour brings.
 const DISK_MEBIBYTES: u64 = 6_000;
@@ -20,6 +28,15 @@ const SHORT_MEBIBYTES: u64 = 32;
 /// The node whose disk changes bits of files while others are struck: the others have good copies, whatever happens to one of them.
 const DAMAGED: u8 = 2;
 
+/// The node that a soak test never restarts, so that a leak would add up.
+const SURVIVOR: u8 = 3;
+
+/// By how much its memory may grow from the third quarter of a soak test to the last. Its caches fill in the first half.
+const GROWTH_MAX: f64 = 1.15;
+
+/// Twenty times what nodes tolerate.
+const CLOCK_JUMP_MS: i64 = 10_000;
+
 /// What happens to a node, in turn.
 #[derive(Debug, Clone, Copy)]
 enum Blow {
@@ -27,9 +44,17 @@ enum Blow {
     PowerCut,
     Kill,
     Cut,
+    ClockJump(i64),
 }
 
-const BLOWS: [Blow; 4] = [Blow::FullDisk, Blow::PowerCut, Blow::Kill, Blow::Cut];
+const BLOWS: [Blow; 6] = [
+    Blow::FullDisk,
+    Blow::PowerCut,
+    Blow::ClockJump(CLOCK_JUMP_MS),
+    Blow::Kill,
+    Blow::Cut,
+    Blow::ClockJump(-CLOCK_JUMP_MS),
+];
 
 impl Blow {
     fn strike(self, cluster: &Cluster, number: u8, disk: &Disk) {
@@ -41,6 +66,7 @@ impl Blow {
             Self::PowerCut => lose_power(cluster, number, disk),
             Self::Kill => cluster.kill(number),
             Self::Cut => cluster.network.cut_off(&[number]),
+            Self::ClockJump(ahead_ms) => cluster.clock(number).set(ahead_ms),
         }
     }
 
@@ -49,42 +75,98 @@ impl Blow {
             Self::FullDisk => disk.make_room(),
             Self::PowerCut | Self::Kill => cluster.start(number),
             Self::Cut => cluster.network.mend(),
+            Self::ClockJump(_) => cluster.clock(number).set(0),
         }
     }
+}
+
+/// Strikes one node in each round. Returns the memory of the survivor after each, in MiB.
+fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: &Written, pushes: &Pushes) -> Vec<f64> {
+    let begun = Instant::now();
+    let goes_on = |round: &u32| soak_time().map_or(*round < rounds(), |time| begun.elapsed() < time);
+    let mut memory = Vec::new();
+    for (round, blow) in (0..).take_while(goes_on).zip(BLOWS.into_iter().cycle()) {
+        let leader = leader(cluster);
+        // Each blow strikes the one that leads in every second turn.
+        let struck = if (round + round / BLOWS.len() as u32).is_multiple_of(2) { leader } else { leader % 3 + 1 };
+        let is_spared = soak_time().is_some() && struck == SURVIVOR && matches!(blow, Blow::PowerCut | Blow::Kill);
+        let struck = if is_spared { struck % 3 + 1 } else { struck };
+        let disk = disks[usize::from(struck) - 1];
+        pushes.damage(cluster, DAMAGED);
+        Builds::damage_mirror(cluster, leader);
+        println!("{:.0?}: {blow:?} at node {struck}; node {leader} leads", begun.elapsed());
+        blow.strike(cluster, struck, disk);
+        written.more(10);
+        load.more(cluster.numbers().filter(|number| *number != struck), 20);
+        if soak_time().is_some() {
+            // Some faults outlast a lease, and the time that the others need to notice them.
+            thread::sleep(round % 5 * Duration::from_secs(4));
+        }
+        blow.mend(cluster, struck, disk);
+        all_vote(cluster);
+        pushes.check_served(cluster, DAMAGED);
+        load.more(cluster.numbers(), 20);
+        memory.push(memory_mib(cluster.process_id(SURVIVOR), "RssAnon"));
+    }
+    memory
+}
+
+/// What a node says of the latest pull requests and of some older ones, without the age of the answers.
+fn whereabouts(node: &Client, pull_requests: usize) -> Vec<(u16, [Value; 3])> {
+    let asked = (1..=pull_requests).filter(|number| number % 20 == 1 || number + 10 > pull_requests);
+    let answers = asked.map(|number| node.get(&format!("/where?of=acme/web%23{number}")).unwrap());
+    answers
+        .map(|answer| (answer.status, ["title", "steps", "waiting_for"].map(|field| answer.json()[field].take())))
+        .collect()
+}
+
+/// All nodes give the same answers, and so does one that is restored from the last backup.
+fn check_answers(cluster: &Cluster, settings: &[&str], pull_requests: usize) {
+    let at = |number| cluster.network.as_client(|| whereabouts(&cluster.client(number, BOUND), pull_requests));
+    until("all nodes know where the changes are, and agree", || {
+        let first = at(1);
+        first[0].0 == 200 && cluster.numbers().skip(1).all(|number| at(number) == first)
+    });
+    let restored = backups::restore_last(cluster, settings);
+    until("the restored node agrees", || whereabouts(&Client::new(&restored.url, BOUND), pull_requests) == at(1));
+    assert_eq!(restored.get("/cluster").json()["digest"], cluster.status(1)["digest"]);
+}
+
+fn check_memory(samples: &[f64]) {
+    let mean = |quarter: &[f64]| quarter.iter().sum::<f64>() / quarter.len() as f64;
+    let quarters: Vec<f64> = samples.chunks(samples.len().div_ceil(4)).map(mean).collect();
+    println!("memory of node {SURVIVOR} in each quarter, MiB: {quarters:.0?}");
+    assert!(matches!(quarters[..], [.., third, last] if last <= third * GROWTH_MAX), "the memory has grown");
 }
 
 #[test]
 fn both_planes_keep_working_under_rolling_faults() {
     let test = "both planes under load";
-    let builds = Builds::new();
-    let settings = [&pushes::SETTINGS[..], &builds.settings()].concat();
+    let builds = Builds::new(Reports::queue);
+    let settings = [&pushes::SETTINGS[..], &builds.settings(), &["--cache-mib", "8"]].concat();
     let Some(cluster) = cluster(test, &["eu", "us", "ap"], &settings) else { return };
     let Some(disks) = disks(test, &cluster, DISK_MEBIBYTES) else { return };
+    cluster.numbers().for_each(|number| cluster.clock(number).set(0));
     cluster.start_all();
     form(&cluster);
-    let (written, pushes, history) = (Written::at_intervals(PAUSE), Pushes::default(), History::default());
-    let strike = || {
-        under_load(&cluster, &history, "load", |load| {
-            for (round, blow) in (0..rounds()).zip(BLOWS.into_iter().cycle()) {
-                let leader = leader(&cluster);
-                // Each blow strikes the one that leads in every second turn.
-                let struck = if (round + round / 4) % 2 == 0 { leader } else { leader % 3 + 1 };
-                let disk = disks[usize::from(struck) - 1];
-                pushes.damage(&cluster, DAMAGED);
-                Builds::damage_mirror(&cluster, leader);
-                blow.strike(&cluster, struck, disk);
-                written.more(10);
-                load.more(cluster.numbers().filter(|number| *number != struck), 20);
-                blow.mend(&cluster, struck, disk);
-                all_vote(&cluster);
-                pushes.check_served(&cluster, DAMAGED);
-                load.more(cluster.numbers(), 20);
-            }
-        });
-    };
-    builds.meanwhile(&cluster, || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, strike)));
+
+    let (written, pushes, history) = (Written::at_intervals(paced(PAUSE)), Pushes::default(), History::default());
+    let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
+    let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
+    let with_posts = || under_load(&cluster, &history, "load", strike);
+    let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_posts));
+    let with_backups = || backups = backups::meanwhile(&cluster, with_ledger);
+    let pull_requests = builds.meanwhile(&cluster, || reports.meanwhile(&cluster, &builds.trunk, with_backups));
+
+    let (faults, facts, events) = (memory.len(), cluster.facts(1), &cluster.status(1)["ledger"]["applied"]);
+    println!("{faults} faults, {facts} facts, {events} events, {pull_requests} pushes, {backups} backups");
     comes_to_rest(&cluster, &history);
     written.check(&cluster);
     pushes.check(&cluster);
     builds.check(&cluster);
+    println!("{} reports", reports.check(&cluster));
+    check_answers(&cluster, &settings, pull_requests);
+    if soak_time().is_some() {
+        check_memory(&memory);
+    }
 }

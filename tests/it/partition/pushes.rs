@@ -13,7 +13,7 @@ use plimsoll_domain::ledger::Digest;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 
-use super::load::End;
+use super::load::{End, paced, urls_from};
 use super::packages::files as stored_files;
 
 /// What the nodes are to be told of packages.
@@ -67,8 +67,7 @@ impl Pushes {
         let folder = cluster.folder().join(format!("pushed-at-{first}"));
         fs::create_dir_all(folder.join("docs")).unwrap();
         let nodes = cluster.numbers().count();
-        let from_first = cluster.numbers().cycle().skip_while(|number| *number != first).take(nodes);
-        let urls = from_first.map(|number| cluster.url(number)).collect::<Vec<_>>().join(",");
+        let urls = urls_from(cluster, first);
         for number in (first.into()..).step_by(nodes) {
             files(number).iter().for_each(|(path, bytes)| fs::write(folder.join(path), bytes).unwrap());
             let is_brief = (number / nodes).is_multiple_of(2);
@@ -90,7 +89,7 @@ impl Pushes {
             if self.is_over.load(Ordering::SeqCst) {
                 return;
             }
-            thread::sleep(PAUSE);
+            thread::sleep(paced(PAUSE));
         }
     }
 

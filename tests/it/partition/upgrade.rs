@@ -1,0 +1,46 @@
+//! A rolling upgrade from the real program of a release, under load.
+
+use plimsoll_tests::history::History;
+use plimsoll_tests::node::old_binary;
+use plimsoll_tests::trunk::QUEUE;
+
+use super::builds::Builds;
+use super::ledger::{Written, all_vote, form};
+use super::load::{Load, PAUSE, under_load};
+use super::pushes::{self, Pushes};
+use super::{cluster, comes_to_rest};
+
+#[test]
+#[ignore = "needs the program of 57c3043 or later in PLIMSOLL_TEST_OLD_BINARY"]
+fn a_rolling_upgrade_with_a_rollback_loses_nothing() {
+    let old = old_binary().expect("PLIMSOLL_TEST_OLD_BINARY is set");
+    let builds = Builds::new(|_| String::new());
+    let settings = [&pushes::SETTINGS[..], &builds.settings()].concat();
+    let Some(cluster) = cluster("a rolling upgrade", &["eu", "us", "ap"], &settings) else { return };
+    let start_old = |number| cluster.start_program(&old, number, cluster.certificates(number));
+    cluster.numbers().for_each(start_old);
+    cluster.met();
+    form(&cluster);
+    let (written, pushes, history) = (Written::at_intervals(PAUSE), Pushes::default(), History::default());
+    let serves = |load: &Load<'_>| {
+        all_vote(&cluster);
+        written.more(50);
+        load.more(cluster.running().collect::<Vec<_>>(), 100);
+    };
+    let upgrade = |load: &Load<'_>| {
+        for (number, is_rollback) in [(1, false), (2, false), (1, true), (3, false), (1, false)] {
+            serves(load);
+            cluster.stop(number);
+            serves(load);
+            if is_rollback { start_old(number) } else { cluster.start(number) }
+        }
+        serves(load);
+    };
+    let with_posts = || under_load(&cluster, &history, "load", upgrade);
+    builds.meanwhile(&cluster, || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_posts)));
+    comes_to_rest(&cluster, &history);
+    written.check(&cluster);
+    pushes.check(&cluster);
+    builds.check(&cluster);
+    assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
+}
