@@ -15,8 +15,9 @@ use plimsoll_tests::trace::transition;
 use crate::table::{Table, digits};
 use crate::{median, process};
 use etcd::{Etcd, PUTS};
-use load::run;
+use load::{Kind, run};
 use nodes::{CURSOR_READS, DIRECTIVE_READS, DIRECTIVES, Nodes};
+use plimsoll_tests::node::old_binary;
 
 /// What is written at once.
 const PAYLOAD_BYTES: usize = 300;
@@ -65,6 +66,13 @@ pub(crate) fn commands(table: &mut Table) -> Result<(), String> {
             table.at_least("writes of 64 clients, against etcd", 2.0, median(rates), "");
         }
     }
+    if let Some(program) = old_binary() {
+        let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+        let old = Nodes::of_program(&program, folder.path(), 3);
+        // Its ledger gets about as many events as the other one has.
+        run(&DIRECTIVES, &old.urls(), 64, ROUNDS as u32 * TIME);
+        beside_release(table, [(&DIRECTIVES, &urls), (&DIRECTIVES, &old.urls()), (&PUTS, &etcd.urls)]);
+    }
     drop(etcd);
     reads(&nodes, table);
     table.at_most(
@@ -74,6 +82,20 @@ pub(crate) fn commands(table: &mut Table) -> Result<(), String> {
         "s",
     );
     Ok(())
+}
+
+/// The time of one write in this version, in an earlier one and in etcd. Many short turns even out the drift of the machine.
+fn beside_release(table: &mut Table, systems: [(&Kind, &[String]); 3]) {
+    let p50_ms = |(kind, urls): (&Kind, &[String])| {
+        urls.chunks(1).map(|url| run(kind, url, 1, Duration::from_millis(300)).p50_ms).sum::<f64>() / urls.len() as f64
+    };
+    let rounds: Vec<[f64; 3]> = (0..11).map(|_| systems.map(p50_ms)).collect();
+    let ratio = |one: usize, other: usize| median(rounds.iter().map(|round| round[one] / round[other]).collect());
+    table.row(
+        "one write against etcd: this version, the earlier one",
+        [ratio(0, 2), ratio(1, 2)].map(digits).join(", "),
+    );
+    table.row("one write against the earlier version", digits(ratio(0, 1)));
 }
 
 /// Reads at one node.

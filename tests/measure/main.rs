@@ -4,8 +4,8 @@
 //! $ cargo run --release -p plimsoll-tests --bin measure -- bytes joining
 //! ```
 //!
-//! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `redis` Redis,
-//! `packages` nginx, `validation`, `projects`, `where` and `repositories` git, `events` nothing,
+//! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `same-job` Redis
+//! and PostgreSQL, `packages` nginx, `validation`, `projects`, `where` and `repositories` git, `events` nothing,
 //! the others root, iproute2 and iptables.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
@@ -20,8 +20,8 @@ mod packages;
 mod process;
 mod projects;
 mod purging;
-mod redis;
 mod repositories;
+mod same_job;
 mod table;
 mod validation;
 mod visible;
@@ -43,7 +43,7 @@ const MEASURES: [Measure; 14] = [
     ("healing", "20,000 facts after a cut, and a peer that stands still", healing::measure),
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
-    ("redis", "durable posts at one node, beside Redis", redis::measure),
+    ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),

@@ -27,7 +27,5 @@ fn sum_of_times(process: u32, columns: Range<usize>) -> Duration {
 
 /// The most memory it has had resident, in MiB.
 pub(crate) fn resident_max_mib(process: u32) -> f64 {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).expect("the process runs");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("Linux tells it");
-    line.trim().trim_end_matches(" kB").parse::<f64>().expect("a number") / 1_024.0
+    plimsoll_tests::machine::memory_mib(process, "VmHWM")
 }
