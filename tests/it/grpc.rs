@@ -9,9 +9,12 @@ use hyper::Request;
 use hyper::body::Bytes;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_tests::cli::text;
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::{Node, READ_TOKEN, Start, TOKEN};
+use plimsoll_tests::trunk;
+use prost::encoding;
 
 const QUEUE: &str = "web/main";
 
@@ -20,6 +23,19 @@ fn message(fields: &[&str]) -> Vec<u8> {
     let field =
         |(number, text): (u8, &&str)| [&[number << 3 | 2, u8::try_from(text.len()).unwrap()], text.as_bytes()].concat();
     (1..).zip(fields).flat_map(field).collect()
+}
+
+/// Field 2 of an `IngestResponse`: version 1, `ENABLED`, the first commit, and the time of the first request.
+fn enablement(node: &Node, commit: &String) -> Vec<u8> {
+    let request = node.get(&format!("{}/requests/1", trunk::QUEUE)).json();
+    let accepted_at = UnixNanos::parse(request["accepted_at"].as_str().unwrap()).unwrap();
+    let (mut status, mut field) = (Vec::new(), Vec::new());
+    encoding::uint64::encode(1, &1, &mut status);
+    encoding::uint64::encode(2, &1, &mut status);
+    encoding::string::encode(3, commit, &mut status);
+    encoding::uint64::encode(4, &(accepted_at.get() / 1_000_000), &mut status);
+    encoding::bytes::encode(2, &status, &mut field);
+    field
 }
 
 /// Returns the message of the response, or its status code.
@@ -79,9 +95,9 @@ fn a_head_is_ingested_and_stays_green_after_a_restart() {
         let (node, address) = start(folder, log);
         assert!(call(&address, TOKEN, "Ping", &["x"]).unwrap().starts_with(&message(&["echo: x", "stovepipe"])));
         assert_eq!(call(&address, READ_TOKEN, "Ingest", &[QUEUE]), Err(7), "PERMISSION_DENIED");
-        until("the head is ingested", || {
-            call(&address, TOKEN, "Ingest", &[QUEUE]).is_ok_and(|response| response.starts_with(&message(&[id])))
-        });
+        until("the head is ingested", || call(&address, TOKEN, "Ingest", &[QUEUE]).is_ok());
+        let expected = [message(&[id]), enablement(&node, &head)].concat();
+        assert_eq!(call(&address, TOKEN, "Ingest", &[QUEUE]), Ok(expected));
         until("the head is green", || {
             call(&address, READ_TOKEN, "NearestGreenCommitThatIncludes", &[QUEUE, &head]) == Ok(message(&[&head, id]))
         });

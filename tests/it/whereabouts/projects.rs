@@ -17,6 +17,11 @@ fn report_red(team: &Team, commit: &str, file: &str) -> Value {
     team.succeeds(&["validation", "report", "red", "--commit", commit, "--results", text(&file)]).json()
 }
 
+fn has_gauge(team: &Team, name: &str, value: u32) -> bool {
+    let (name, value) = (format!("plimsoll_validation_{name}{{"), format!("}} {value}"));
+    team.trunk.node().get("/metrics").text.lines().any(|line| line.starts_with(&name) && line.ends_with(&value))
+}
+
 #[test]
 fn an_environment_waits_for_its_own_project() {
     let mut team = Team { trunk: Trunk::empty() };
@@ -44,6 +49,7 @@ fn an_environment_waits_for_its_own_project() {
     let page = |query: &str| team.trunk.node().get(&format!("/console/trunk?queue=web/main{query}")).text;
     assert!(page("").contains("project=search") && !page("").contains("project=cart"), "it links what is broken");
     assert!(page("&project=cart").contains("Green for this project"));
+    assert!(has_gauge(&team, "broken_projects", 1) && has_gauge(&team, "results_unreadable", 0));
 }
 
 #[test]
@@ -59,6 +65,7 @@ fn a_report_with_a_missing_or_contradictory_file_still_gives_the_verdict_of_the_
     assert!(why["reason"] == "failed" && why["message"].as_str().unwrap().contains("listed twice"), "{why}");
     assert_eq!(team.trunk.get(&format!("/green?contains={commit}&project=cart")).json()["green"], Value::Null);
     assert_eq!(team.trunk.get("/why?project=").status, 400);
+    assert!(has_gauge(&team, "results_unreadable", 1));
 }
 
 #[test]

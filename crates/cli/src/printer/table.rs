@@ -36,3 +36,15 @@ pub(crate) fn to_the_second(time: &str) -> String {
 pub(crate) fn short(commit: &str) -> &str {
     commit.get(..7).unwrap_or(commit)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_last_cell_does_not_widen_its_column() {
+        let long = "x".repeat(LAST_CELL_WIDTH_MAX + 1);
+        let rows = [["head", "4f1c2e9", "Repair it"], ["broken", &long, ""]].map(|row| row.map(str::to_owned));
+        assert_eq!(table(rows), format!("head    4f1c2e9  Repair it\nbroken  {long}"));
+    }
+}

@@ -80,3 +80,16 @@ async fn queues_and_commits_are_encoded_in_paths() {
     let routes = ["commits?limit=2", "commits/web%2Fabc", "green?contains=web%2Fabc"];
     assert_eq!(paths, routes.map(|route| format!("/validation/queues/web%2Fgreen/{route}")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_project_is_added_to_the_query_and_its_warning_is_returned() {
+    let page = Reply::json(200, &json!({"items": [], "next": null}));
+    let node = Node::new([page, Reply::json(200, &json!({"green": null, "warning": "check its name"}))]);
+    let (client, query) = (node.client(), PageQuery { limit: Some(2), page: None });
+    client.project_commits("web", "lib/c++", &query, Consistency::Local).await.unwrap();
+    let nearest = client.project_nearest_green("web", "lib/c++", "abc", Consistency::Local).await.unwrap();
+    assert_eq!(nearest.warning.as_deref(), Some("check its name"));
+    let paths: Vec<_> = node.finished().into_iter().map(|request| request.path).collect();
+    let routes = ["commits?limit=2", "green?contains=abc"];
+    assert_eq!(paths, routes.map(|route| format!("/validation/queues/web/{route}&project=lib%2Fc%2B%2B")));
+}

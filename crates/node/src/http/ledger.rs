@@ -22,7 +22,7 @@ use super::body_memory::BodyReservation;
 use super::concurrency_limits::Permit;
 use super::error::{ApiError, OPERATOR_RETRY};
 use super::extract::{
-    IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json, read_up_to, read_whole,
+    BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json, read_up_to,
     wants_latest,
 };
 use super::freshness::STALENESS_MS;
@@ -193,7 +193,7 @@ impl Writing {
     }
 
     pub(crate) async fn receive_json<T: DeserializeOwned>(&mut self, head: &Parts, body: Body) -> Result<T, ApiError> {
-        from_json(&self.receive(|room| read_whole(room, &head.headers, body)).await?)
+        self.receive_json_up_to(BODY_BYTES_MAX, head, body).await
     }
 
     /// The same for a route with a limit of its own.

@@ -1,5 +1,6 @@
 //! A node's handle to one queue: reads its state, submits its commands, and waits for its changes.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -89,23 +90,25 @@ impl QueueHandle {
         let known = {
             let mut known = self.project_index.lock().await;
             let tenant = &self.ledger.ledger().tenant(&self.settings.tenant);
+            // As its only owner, an update need not copy it.
+            let taken = mem::take(&mut *known);
             // Not within `read`, where each event of a busy queue would discard the work. An error that lasts comes again below.
-            if let Ok(newer) = self.current_index(&QueueState { tenant, name: &self.settings.name }, &known) {
+            if let Ok(newer) = self.current_index(&QueueState { tenant, name: &self.settings.name }, taken) {
                 *known = newer;
             }
             Arc::clone(&known)
         };
-        self.read(|state| read(state, &*self.current_index(state, &known)?)).await
+        self.read(|state| read(state, &*self.current_index(state, Arc::clone(&known))?)).await
     }
 
     fn current_index(
         &self,
         state: &LocalState<'_>,
-        known: &Arc<ProjectIndex>,
+        known: Arc<ProjectIndex>,
     ) -> Result<Arc<ProjectIndex>, LedgerError> {
         let queue = state.queue()?.unwrap_or_default();
         if queue == *known.queue() {
-            return Ok(Arc::clone(known));
+            return Ok(known);
         }
         let mut events = Vec::new();
         let mut sequence = queue.changed_by;
@@ -114,7 +117,7 @@ impl QueueHandle {
             // The number alone would not do: a replica that was replaced may have another event under it.
             if event.queue == *known.queue() {
                 events.reverse();
-                return known.updated(state, &events).map(Arc::new);
+                return Arc::unwrap_or_clone(known).updated(state, &events).map(Arc::new);
             }
             sequence = event.previous;
             events.push(event);

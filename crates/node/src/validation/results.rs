@@ -53,9 +53,9 @@ pub(super) async fn record(
     Ok(())
 }
 
-/// The commit whose verdicts the projects keep that a file leaves out.
+/// The commit from which unlisted projects inherit their verdicts.
 ///
-/// A later commit is none: tools that compare with the merge base find nothing affected then, whatever is broken.
+/// A later commit is ignored. Tools compare with the merge base, which is then the commit itself, and so find nothing affected.
 fn base_of(state: &LocalState<'_>, origin: &Origin<'_>, file: &ResultsFile) -> Result<Option<CommitId>, LedgerError> {
     let Some(base) = file.base.as_ref().or(origin.base).filter(|_| file.are_others_unaffected) else { return Ok(None) };
     let is_later = state.position(base)?.zip(state.position(origin.commit)?).is_some_and(|(base, own)| base > own);

@@ -51,7 +51,7 @@ impl Verdicts<'_> {
         if let Some(project) = &self.project {
             return Ok(project.degree(commit).map(Degree::get));
         }
-        let verdict = self.state.commit_requests(commit)?.and_then(|requests| requests.verdict);
+        let verdict = self.state.verdict_of(commit)?;
         verdict.map(|verdict| self.state.degree(verdict)).transpose()
     }
 

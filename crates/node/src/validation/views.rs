@@ -69,6 +69,7 @@ pub(crate) fn commit(
 
 pub(crate) fn request(state: &LocalState<'_>, request: &Request) -> Result<v1::ValidationRequest, LedgerError> {
     let queue = state.name;
+    let recorded = state.results_of(request)?;
     Ok(v1::ValidationRequest {
         id: request.number.id(queue),
         number: request.number.number(),
@@ -81,12 +82,12 @@ pub(crate) fn request(state: &LocalState<'_>, request: &Request) -> Result<v1::V
         strategy: request.strategy().map(str::to_owned),
         base: text(request.base.as_ref()),
         outcome_reason: request.outcome_reason().map(str::to_owned),
-        degree: request.verdict().map(|verdict| state.degree(verdict)).transpose()?,
+        degree: request.verdict().map(|verdict| verdict.degree(recorded.as_ref())),
         flaky: request.is_flaky(),
         superseded_by: request.superseded_by.map(|newer| newer.id(queue)),
         retry_at: request.retry_at.map(UnixNanos::to_text),
         attempts: (1..).zip(&request.attempts).map(|(number, one)| attempt(number, one)).collect(),
-        results: state.results_of(request)?.as_ref().map(results),
+        results: recorded.as_ref().map(results),
     })
 }
 

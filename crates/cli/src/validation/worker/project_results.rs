@@ -22,7 +22,7 @@ use crate::validation::results;
 /// How long the outcome of a build waits for its results to be recorded first.
 const HEAD_START: Duration = Duration::from_secs(10);
 
-/// How long results are retried after the outcome. The worker takes no attempt meanwhile.
+/// The longest outage of the nodes that results outlast. The worker could not take an attempt during it anyway.
 const RETRY_BUDGET: Duration = Duration::from_mins(10);
 
 pub(super) struct ProjectResults<'a> {

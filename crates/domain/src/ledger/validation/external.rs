@@ -21,7 +21,7 @@ pub(super) fn record<State: Rows>(
     checks: &Checks,
 ) -> Result<(), State::Error> {
     cancel_builds(scheduler)?;
-    let known = scheduler.state.commit_requests(commit)?.and_then(|requests| requests.verdict);
+    let known = scheduler.state.verdict_of(commit)?;
     match checks.decisive() {
         Some(result) if known.is_none_or(|known| known.colour != result.colour) => {
             add_request(scheduler, commit, result)?;

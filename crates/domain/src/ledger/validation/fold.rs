@@ -27,7 +27,7 @@ pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Res
     for request in &event.requests {
         let commit = &request.commit;
         // A commit gets a new request only after the previous one has ended, so a request that changes is the latest.
-        let verdict = request.verdict().or(state.commit_requests(commit)?.and_then(|requests| requests.verdict));
+        let verdict = request.verdict().or(state.verdict_of(commit)?);
         put(QueueRow::CommitRequests(commit.clone(), CommitRequests { latest: request.number, verdict }));
         if let Some(verdict) = request.verdict()
             && let Some(position) = state.position(commit)?

@@ -160,6 +160,6 @@ fn earlier_verdict<State: Rows>(
     position: LinePosition,
     commit: &Commit,
 ) -> Result<Option<LineVerdict>, State::Error> {
-    let verdict = state.commit_requests(&commit.id)?.and_then(|requests| requests.verdict);
+    let verdict = state.verdict_of(&commit.id)?;
     Ok(verdict.map(|verdict| LineVerdict { position, commit: commit.id.clone(), verdict }))
 }

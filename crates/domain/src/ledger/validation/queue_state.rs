@@ -67,6 +67,11 @@ impl<State: Rows> QueueState<'_, State> {
         read!(self, CommitRequests(commit.clone()))
     }
 
+    /// The newest verdict of a commit, also if it is no longer on the line.
+    pub fn verdict_of(&self, commit: &CommitId) -> Result<Option<Verdict>, State::Error> {
+        Ok(self.commit_requests(commit)?.and_then(|requests| requests.verdict))
+    }
+
     pub fn latest_request(&self, commit: &CommitId) -> Result<Option<Request>, State::Error> {
         self.commit_requests(commit)?.map(|requests| self.known_request(requests.latest)).transpose()
     }
@@ -113,7 +118,7 @@ impl<State: Rows> QueueState<'_, State> {
         if request.admitted_at.is_some() {
             return self.results(BuildId::of_attempt(last.mark));
         }
-        if self.commit_requests(&request.commit)?.and_then(|requests| requests.verdict) != Some(verdict) {
+        if self.verdict_of(&request.commit)? != Some(verdict) {
             return Ok(None);
         }
         let checks = self.checks(&request.commit)?.unwrap_or_default();
@@ -131,7 +136,7 @@ impl<State: Rows> QueueState<'_, State> {
 
     /// How broken the repository is.
     pub fn degree(&self, verdict: Verdict) -> Result<f64, State::Error> {
-        Ok(self.results_if_red(verdict)?.and_then(|results| results.broken_share()).unwrap_or(verdict.colour.degree()))
+        Ok(verdict.degree(self.results_if_red(verdict)?.as_ref()))
     }
 
     /// Whether a red build of a request that was repeated has listed a project as broken.

@@ -135,7 +135,7 @@ fn describe<State: Rows>(
         let checks =
             state.checks(commit)?.unwrap_or_else(|| Checks { required: required.to_vec(), results: Vec::new() });
         // Otherwise its verdict is from the runner that the queue had before.
-        if checks.decisive().is_some() || state.commit_requests(commit)?.is_none_or(|known| known.verdict.is_none()) {
+        if checks.decisive().is_some() || state.verdict_of(commit)?.is_none() {
             return Ok(describe_checks(&checks));
         }
     }
@@ -149,11 +149,17 @@ fn with_results<State: Rows>(
     project: Option<&ProjectVerdicts<'_>>,
     (reason, predicate): (Reason, String),
 ) -> Result<(Reason, String), State::Error> {
-    let Some(verdict) = state.commit_requests(commit)?.and_then(|requests| requests.verdict) else {
+    let Some(verdict) = state.verdict_of(commit)? else {
         return Ok((reason, predicate));
     };
     let request = state.known_request(verdict.request)?;
     let results = state.results_of(&request)?;
+    let flaky = match project {
+        Some(&ProjectVerdicts { name, number: Some(number), .. }) if state.was_broken_at_first(&request, number)? => {
+            format!("; {name} is flaky: it was broken in the first build")
+        }
+        _ => String::new(),
+    };
     let Some(project) = project.filter(|_| verdict.colour == Colour::Red) else {
         let addition = match results {
             Some(Results { error: Some(error), .. }) => format!("; its results cannot be read: {error}"),
@@ -162,7 +168,7 @@ fn with_results<State: Rows>(
             }
             _ => String::new(),
         };
-        return Ok((reason, predicate + &addition));
+        return Ok((reason, predicate + &flaky + &addition));
     };
     let name = project.name;
     let base =
@@ -170,9 +176,6 @@ fn with_results<State: Rows>(
     let inherited = base.map(|base| format!(", which has been unaffected since {}", base.short())).unwrap_or_default();
     Ok(match project.degree(commit) {
         Some(Degree::GREEN) => {
-            let is_flaky = project.number.map_or(Ok(false), |number| state.was_broken_at_first(&request, number))?;
-            let flaky =
-                if is_flaky { format!("; {name} is flaky: it was broken in the first build") } else { String::new() };
             (Reason::Green, format!("is green for {name}{inherited}, although the repository is red{flaky}"))
         }
         // A forced build may still change the verdict.
@@ -224,7 +227,7 @@ fn describe_request<State: Rows>(
         last.map_or("", |last| last.run.as_ref().and_then(|run| run.url.as_ref()).unwrap_or(&last.runner).as_str());
     let detail = last.and_then(|last| last.end.as_ref()).map(|end| end.detail.as_str());
     let detail = detail.filter(|detail| !detail.is_empty()).map(|detail| format!(" ({detail})")).unwrap_or_default();
-    let is_red = state.commit_requests(&request.commit)?.is_some_and(|requests| requests.verdict.is_some());
+    let is_red = state.verdict_of(&request.commit)?.is_some();
     let standing = if is_red { "stays red" } else { "has no verdict" };
     Ok(match (request.state, request.open_attempt()) {
         (RequestState::Accepted, _) if queue.is_paused => {

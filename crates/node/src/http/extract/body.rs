@@ -15,7 +15,7 @@ use crate::http::body_memory::{BodyReservation, FREE_BYTES, overloaded};
 use crate::http::error::ApiError;
 
 /// The largest body that is read whole.
-const BODY_BYTES_MAX: usize = 1 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// A body that takes longer keeps memory busy for little: 1 MiB in this time is 100 KiB a second.
 const BODY_TIME_MAX: Duration = Duration::from_secs(10);

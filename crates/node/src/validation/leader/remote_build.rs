@@ -178,7 +178,11 @@ impl RemoteBuild<'_> {
         let fetch = || self.runner.results(&self.build, run);
         // A queue that has never had projects probably has no results now, and must not wait for them.
         if self.queue.read(|state| state.project_count()).await? == 0 {
-            return Ok(fetch().await.unwrap_or_default());
+            return Ok(fetch().await.unwrap_or_else(|error| {
+                let Build { queue, head, .. } = &self.build;
+                tracing::warn!(%queue, commit = %head, %error, "cannot look for the results of a run");
+                None
+            }));
         }
         let cause = match timeout(RESULTS_TIME_MAX, self.retry(Instant::now(), fetch)).await {
             Ok(Ok(file)) => return Ok(file),

@@ -92,11 +92,14 @@ fn events(state: &LocalState<'_>, request: &Request) -> Result<Vec<HistoryEvent>
             ..state_change(request.state_since, request.state)
         });
     }
+    let results = state.results_of(request)?;
     if let Some(verdict) = request.verdict() {
-        let fact = proto::HistoryValidationFactData { fact_degree: state.degree(verdict)? };
+        // Late results must not change an event that a client has seen.
+        let at_the_time = results.as_ref().filter(|results| results.recorded_at <= request.state_since);
+        let fact = proto::HistoryValidationFactData { fact_degree: verdict.degree(at_the_time) };
         events.push(event(verdict.at, "validation_fact_recorded", Payload::ValidationFactRecorded(fact)));
     }
-    if let Some(results) = state.results_of(request)?.filter(|results| results.error.is_none()) {
+    if let Some(results) = results.filter(|results| results.error.is_none()) {
         let facts = proto::HistoryProjectFactsData {
             project_fact_count: results.listed.count().into(),
             broken_project_fact_count: results.broken.into(),

@@ -169,7 +169,7 @@ impl Recorded for ProjectSet {
     fn read(set: ProjectSetV1) -> Result<Self, RecordError> {
         match set {
             ProjectSetV1::Runs(runs) => Self::from_runs(&runs).ok_or(RecordError::Name("ProjectSet")),
-            ProjectSetV1::Bits(bits) => Ok(Self::from_bits(&bits)),
+            ProjectSetV1::Bits(bits) => Self::from_bits(&bits).ok_or(RecordError::Name("ProjectSet")),
         }
     }
 }

@@ -57,19 +57,22 @@ impl ProjectIndex {
     }
 
     /// The index after the next events of its queue, oldest first.
-    pub fn updated<State: Rows>(&self, state: &QueueState<'_, State>, events: &[Event]) -> Result<Self, State::Error> {
+    pub fn updated<State: Rows>(
+        mut self,
+        state: &QueueState<'_, State>,
+        events: &[Event],
+    ) -> Result<Self, State::Error> {
         if self.entries.len() > self.entries_at_first + LINE_COMMITS_MAX {
             return Self::read(state);
         }
-        let mut index = self.clone();
         let mut stale = Vec::new();
         for event in events {
-            index.queue.clone_from(&event.queue);
+            self.queue.clone_from(&event.queue);
             let mut commits: Vec<_> = event.requests.iter().map(|request| &request.commit).collect();
             match &event.cause {
                 Cause::LineUpdated(update) => {
-                    let kept = index.line.partition_point(|(position, _)| Some(*position) <= update.keep);
-                    index.line.truncate(kept);
+                    let kept = self.line.partition_point(|(position, _)| Some(*position) <= update.keep);
+                    self.line.truncate(kept);
                 }
                 Cause::CheckReported(commit, _) | Cause::ResultsRecorded(Results { commit, .. }, _) => {
                     commits.push(commit);
@@ -78,9 +81,9 @@ impl ProjectIndex {
             }
             stale.extend(commits.into_iter().filter_map(|commit| self.place_of(commit)));
         }
-        index.follow_line(state, &mut stale)?;
-        index.read_entries(state, stale)?;
-        Ok(index)
+        self.follow_line(state, &mut stale)?;
+        self.read_entries(state, stale)?;
+        Ok(self)
     }
 
     pub(super) fn place_of(&self, commit: &CommitId) -> Option<Place> {
@@ -138,7 +141,7 @@ impl ProjectIndex {
     ) -> Result<(), State::Error> {
         while let Some(place) = stale.pop() {
             let commit = self.entries[place].commit.clone();
-            let verdict = state.commit_requests(&commit)?.and_then(|requests| requests.verdict);
+            let verdict = state.verdict_of(&commit)?;
             let results = verdict.map_or(Ok(None), |verdict| state.results_if_red(verdict))?;
             let base =
                 results.as_ref().and_then(|results| results.base.as_ref()).map(|base| self.add(base, &mut stale));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::degree::Degree;
 use super::set::{ProjectNumber, ProjectSet};
 use crate::ledger::validation::checks::CheckResult;
+use crate::ledger::validation::commit::{Colour, Verdict};
 use crate::ledger::validation::names::{CommitId, Label, Mark, ProjectName, RequestNumber};
 use crate::ledger::{Digest, Sequence};
 use crate::timestamp::UnixNanos;
@@ -60,10 +61,13 @@ pub struct Results {
     pub error: Option<Label>,
 }
 
-impl Results {
-    /// The share of the listed projects that are broken; `None` if none is.
-    pub fn broken_share(&self) -> Option<f64> {
-        (self.broken > 0).then(|| f64::from(self.broken) / f64::from(self.listed.count()))
+impl Verdict {
+    /// How broken the repository is: if it is red, the share of the listed projects that are broken, and 1 if none is.
+    pub fn degree(self, results: Option<&Results>) -> f64 {
+        match results.filter(|results| self.colour == Colour::Red && results.broken > 0) {
+            Some(results) => f64::from(results.broken) / f64::from(results.listed.count()),
+            None => self.colour.degree(),
+        }
     }
 }
 

@@ -52,9 +52,10 @@ impl ProjectSet {
         words
     }
 
-    pub fn from_bits(words: &[u32]) -> Self {
+    pub fn from_bits(words: &[u32]) -> Option<Self> {
         let bits = words.iter().flat_map(|word| (0..32).map(move |bit| word >> bit & 1 == 1));
-        (0..).zip(bits).filter_map(|(project, is_set)| is_set.then_some(project)).collect()
+        let projects = (0..).zip(bits).filter_map(|(project, is_set)| is_set.then_some(project));
+        (words.len() <= KNOWN_PROJECTS_MAX.div_ceil(32) as usize).then(|| projects.collect())
     }
 }
 
@@ -73,11 +74,20 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn both_encodings_refuse_a_number_beyond_the_limit() {
+        for (number, is_read) in [(KNOWN_PROJECTS_MAX - 1, true), (KNOWN_PROJECTS_MAX, false)] {
+            let set = ProjectSet::from_iter([number]);
+            assert_eq!(ProjectSet::from_runs(&set.to_runs()).is_some(), is_read);
+            assert_eq!(ProjectSet::from_bits(&set.to_bits()).is_some(), is_read);
+        }
+    }
+
     proptest! {
         #[test]
         fn a_set_has_its_numbers_also_after_its_encoding(numbers in prop::collection::vec(0..40_u32, 0..40)) {
             let set = ProjectSet::from_runs(&ProjectSet::from_iter(numbers.clone()).to_runs()).unwrap();
-            prop_assert_eq!(&ProjectSet::from_bits(&set.to_bits()), &set);
+            prop_assert_eq!(&ProjectSet::from_bits(&set.to_bits()).unwrap(), &set);
             prop_assert!((0..42).all(|number| set.contains(number) == numbers.contains(&number)));
             prop_assert!(set.iter().eq((0..42).filter(|number| numbers.contains(number))));
         }

@@ -106,6 +106,19 @@ fn the_second_attempt_counts_and_a_project_that_only_passes_there_is_flaky() {
 }
 
 #[test]
+fn a_flaky_project_is_named_also_if_the_second_build_is_green() {
+    let mut trunk = Trunk::with_slots(1);
+    trunk.push("A");
+    for (degree, outcome) in [(1.0, AttemptOutcome::Failed), (0.0, AttemptOutcome::Succeeded)] {
+        let attempt = trunk.take('A');
+        trunk.record(BuildId::of_attempt(attempt.mark), id('A'), &[("cart", degree), ("search", 0.0)], None);
+        trunk.finish(attempt, outcome).unwrap();
+    }
+    assert!(trunk.why_for('A', "cart").ends_with("; cart is flaky: it was broken in the first build."));
+    assert!(!trunk.why_for('A', "search").contains("search is flaky"));
+}
+
+#[test]
 fn a_red_repository_has_the_share_of_its_broken_projects_and_never_0() {
     let mut trunk = Trunk::external("A");
     for (degree, share) in [(0.1, 0.5), (0.0, 1.0)] {
