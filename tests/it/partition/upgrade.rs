@@ -1,7 +1,9 @@
-//! A rolling upgrade from the real program of a release, under load.
+//! A rolling upgrade under load, from the program in `PLIMSOLL_TEST_OLD_BINARY`: `57c3043` or later.
+//!
+//! Without that variable both versions are today's, so it only tests a rolling restart.
 
 use plimsoll_tests::history::History;
-use plimsoll_tests::node::old_binary;
+use plimsoll_tests::node::{binary, old_binary};
 use plimsoll_tests::trunk::QUEUE;
 
 use super::builds::Builds;
@@ -11,9 +13,8 @@ use super::pushes::{self, Pushes};
 use super::{cluster, comes_to_rest};
 
 #[test]
-#[ignore = "needs the program of 57c3043 or later in PLIMSOLL_TEST_OLD_BINARY"]
-fn a_rolling_upgrade_with_a_rollback_loses_nothing() {
-    let old = old_binary().expect("PLIMSOLL_TEST_OLD_BINARY is set");
+fn replacing_the_program_node_by_node_loses_nothing() {
+    let old = old_binary().unwrap_or_else(|| binary().to_owned());
     let builds = Builds::new(|_| String::new());
     let settings = [&pushes::SETTINGS[..], &builds.settings()].concat();
     let Some(cluster) = cluster("a rolling upgrade", &["eu", "us", "ap"], &settings) else { return };
