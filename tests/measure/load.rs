@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli;
 use plimsoll_tests::cluster::Cluster;
+use plimsoll_tests::node::Node;
 use serde_json::Value;
 
 /// What the generator found.
@@ -26,6 +27,13 @@ impl Found {
         let [p50_ms, p99_ms, p999_ms] = ["p50", "p99", "p999"].map(|name| figure(&of["latency_us"][name]) / 1_000.0);
         Self { items: figure(&of["items"]), per_second: figure(&of["items_per_second"]), p50_ms, p99_ms, p999_ms }
     }
+}
+
+/// Fills a node with the artifacts that `plimsoll bench` uses.
+pub(crate) fn prepare(node: &Node, artifacts: u32, transitions_each: u32) {
+    let bench = format!("bench post --prepare-only --artifacts {artifacts} --transitions {transitions_each}");
+    let prepared = cli::run(&node.url, &Vec::from_iter(bench.split(' ')));
+    assert_eq!(prepared.code, 0, "{prepared:?}");
 }
 
 /// Offers `rate` posts a second to a node, or as many as it accepts.

@@ -1,17 +1,15 @@
-//! Measures a cluster: real processes on hosts of their own, mutual TLS between them, and this machine's processors for all of them.
+//! Measures everything in `docs/reference/benchmarks.md`, with real nodes on this machine. That page lists the programs it needs.
 //!
-//! ```console
-//! $ cargo run --release -p plimsoll-tests --bin measure -- bytes joining
-//! ```
-//!
-//! Each measure prints rows of a Markdown table as it goes, and fails where a bar is missed. `commands` needs etcd, `same-job` Redis
-//! and PostgreSQL, `packages` nginx, `validation`, `projects`, `where` and `repositories` git, `events` nothing,
-//! the others root, iproute2 and iptables.
+//! Each measure prints a Markdown table as it goes. The program fails if a bar is missed, or if a measure could not run.
 
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
 
+mod backups;
 mod bytes;
+mod console;
+mod floor;
+mod footprint;
 mod healing;
 mod joining;
 mod ledger;
@@ -22,11 +20,13 @@ mod projects;
 mod purging;
 mod repositories;
 mod same_job;
+mod setting;
 mod table;
 mod validation;
 mod visible;
 mod whereabouts;
 
+use std::panic::catch_unwind;
 use std::process::ExitCode;
 
 use plimsoll_tests::cluster::Cluster;
@@ -36,14 +36,21 @@ use crate::table::Table;
 /// A name, what it measures, and the measure.
 type Measure = (&'static str, &'static str, fn(&mut Table) -> Result<(), String>);
 
-const MEASURES: [Measure; 14] = [
+/// The default comes first.
+const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
+
+const ALL: &str = "all";
+
+const MEASURES: [Measure; 18] = [
+    ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
+    ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
+    ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
     ("bytes", "what crosses the boundary of a region", bytes::measure),
     ("healing", "20,000 facts after a cut, and a peer that stands still", healing::measure),
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
-    ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),
     ("packages", "pushes beside cp, downloads beside nginx, and packages of many files", packages::measure),
@@ -51,24 +58,37 @@ const MEASURES: [Measure; 14] = [
     ("projects", "green for one of 10,000 projects, on a line of 10,000 red commits", projects::measure),
     ("where", "where a change is, among 100,000 artifacts and 10,000 pull requests", whereabouts::measure),
     ("repositories", "histories of 25,000 and of a million commits, beside git tag --contains", repositories::measure),
+    ("backups", "a crash, backups and a restore, with a million transitions", backups::measure),
+    ("console", "first paint and live updates in Chromium", console::measure),
 ];
 
 fn main() -> ExitCode {
     let wanted: Vec<String> = std::env::args().skip(1).collect();
-    let known = |name: &String| MEASURES.iter().any(|(known, ..)| known == name);
+    let known = |name: &String| name == ALL || MEASURES.iter().any(|(known, ..)| known == name);
     if wanted.is_empty() || !wanted.iter().all(known) {
-        println!("Usage: measure <MEASURE>...\n");
+        println!("Usage: measure <MEASURE>...\n\n  {ALL:<14}everything below");
         MEASURES.iter().for_each(|(name, what, _)| println!("  {name:<14}{what}"));
         return ExitCode::from(2);
     }
-    let mut table = Table::begin();
-    for (name, _, measure) in MEASURES.iter().filter(|(name, ..)| wanted.iter().any(|wanted| wanted == name)) {
-        if let Err(why) = measure(&mut table) {
-            println!("\n{name} cannot be measured here: {why}");
-            return ExitCode::FAILURE;
-        }
+    println!("{}", setting::describe());
+    let mut is_met = true;
+    for measure in MEASURES.iter().filter(|(name, ..)| wanted.iter().any(|wanted| wanted == name || wanted == ALL)) {
+        is_met &= run(measure);
     }
-    if table.is_met() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Returns whether it has met all its bars. A failure does not cost the measures after it.
+fn run((name, what, measure): &Measure) -> bool {
+    println!("\n## {name}: {what}\n");
+    let outcome = catch_unwind(|| {
+        let mut table = Table::default();
+        measure(&mut table).map(|()| table.is_met())
+    });
+    outcome.unwrap_or_else(|_| Err("it has panicked".to_owned())).unwrap_or_else(|why| {
+        println!("\n{name} cannot be measured here: {why}");
+        false
+    })
 }
 
 /// Nodes in these regions, all started, with the settings a node has by itself.

@@ -16,9 +16,9 @@ use plimsoll_tests::node::{Node, Start};
 
 use self::postgres::Postgres;
 use self::redis::Redis;
-use crate::load::Found;
+use crate::load::{Found, prepare};
 use crate::table::{Table, digits};
-use crate::{median, process};
+use crate::{ENGINES, median, process};
 
 const ROUNDS: usize = 5;
 const TIME: Duration = Duration::from_secs(3);
@@ -27,9 +27,6 @@ const ARTIFACTS: u32 = 100_000;
 
 /// About the size of a post.
 const BODY_BYTES: usize = 300;
-
-/// The default comes first.
-const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const P999_MS_MAX: f64 = 20.0;
 
@@ -91,8 +88,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
 /// Each artifact has two transitions, here and in the other systems.
 fn prepared_node(folder: &Path, engine: &str) -> Result<Node, String> {
     let node = Start::on(&folder.join(engine)).arguments(&["--engine", engine]).start()?;
-    let prepared = cli::run(&node.url, &["bench", "post", "--prepare-only", "--artifacts", &ARTIFACTS.to_string()]);
-    assert_eq!(prepared.code, 0, "{prepared:?}");
+    prepare(&node, ARTIFACTS, 2);
     Ok(node)
 }
 

@@ -3,20 +3,22 @@
 use std::fmt::Display;
 
 /// A Markdown table, printed row by row.
+#[derive(Default)]
 pub(crate) struct Table {
+    has_header: bool,
     missed: u32,
 }
 
 impl Table {
-    pub(crate) fn begin() -> Self {
-        println!("| | bar | found | |\n|---|---|---|---|");
-        Self { missed: 0 }
+    /// A whole table of another program, which has checked its own bars.
+    pub(crate) fn quote(&mut self, markdown: &str, is_met: bool) {
+        print!("{markdown}");
+        self.missed += u32::from(!is_met);
     }
 
     /// What has no bar.
-    #[expect(clippy::unused_self, reason = "a row belongs to the table that was begun")]
     pub(crate) fn row(&mut self, what: &str, found: impl Display) {
-        println!("| {what} | | {found} | |");
+        self.print(&format!("| {what} | | {found} | |"));
     }
 
     /// What must be at most its bar.
@@ -32,8 +34,15 @@ impl Table {
     fn judge(&mut self, what: &str, (sign, bar): (&str, f64), found: f64, is_met: bool, unit: &str) {
         let verdict = if is_met { "met" } else { "**missed**" };
         let space = if unit.is_empty() { "" } else { " " };
-        println!("| {what} | {sign} {bar}{space}{unit} | {}{space}{unit} | {verdict} |", digits(found));
+        self.print(&format!("| {what} | {sign} {bar}{space}{unit} | {}{space}{unit} | {verdict} |", digits(found)));
         self.missed += u32::from(!is_met);
+    }
+
+    fn print(&mut self, row: &str) {
+        if !std::mem::replace(&mut self.has_header, true) {
+            println!("| | bar | found | |\n|---|---|---|---|");
+        }
+        println!("{row}");
     }
 
     /// Whether no bar was missed.

@@ -79,6 +79,8 @@ impl Nodes {
         let address = |port: &u16| format!("127.0.0.1:{port}");
         let seeds: Vec<String> = self.peers.iter().map(address).collect();
         let node = Start::of_program(&self.program, &self.folder.join(format!("node-{number}")))
+            // Earlier releases refuse the scopes of the other tokens.
+            .variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:read+write+admin"))
             .at(&address(&self.listen[number]))
             .log_to(&self.folder.join(format!("node-{number}.log")))
             .arguments(&["--peer-listen", &seeds[number], "--seed", &seeds.join(",")])
