@@ -48,7 +48,7 @@ impl LinkPool {
         address: &str,
         greeting: Greeting,
     ) -> Result<Link, LinkError> {
-        let (link, hello) = Link::connect(dialer, address, CONNECT_TIMEOUT, greeting).await?;
+        let (link, hello) = Link::connect(dialer, address, CONNECT_TIMEOUT, || greeting).await?;
         if hello.member.node != node {
             return Err(LinkError::AnotherNode);
         }

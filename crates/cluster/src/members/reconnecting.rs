@@ -92,7 +92,7 @@ async fn call_seed(context: Arc<Context>, seed: String) {
     let mut outage = Outage::new();
     loop {
         until_healed(&context).await;
-        let made = Link::connect(&context.dialer, &seed, CONNECT_TIMEOUT, context.greeting(true)).await;
+        let made = Link::connect(&context.dialer, &seed, CONNECT_TIMEOUT, || context.greeting(true)).await;
         if matches!(made, Ok(_) | Err(LinkError::Refused(_))) {
             context.seeds.set_answered(&seed);
         }
@@ -144,11 +144,11 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
             .map_or(CONNECT_TIMEOUT, |trip| (trip * CONNECT_ROUND_TRIPS).clamp(CONNECT_TIMEOUT_MIN, CONNECT_TIMEOUT));
         // Read first, because the peer may call while this node tries.
         let seen = context.roster.peer(node, |peer| peer.last_seen).flatten();
-        let greeting = context.greeting(context.seeds.addresses.contains(&address));
+        let greeting = || context.greeting(context.seeds.addresses.contains(&address));
         let tunnel = context.roster.take_tunnel(node);
         let tunnel_reason = tunnel.is_some().then(|| outage.tunnel_reason(&address));
         let made = match tunnel {
-            Some(Tunnel(stream)) => Link::handshake(stream, greeting).await,
+            Some(Tunnel(stream)) => Link::handshake(stream, greeting()).await,
             None => Link::connect(&context.dialer, &address, time_max, greeting).await,
         };
         let accepted = match made {

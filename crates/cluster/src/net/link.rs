@@ -198,19 +198,21 @@ impl fmt::Debug for Link {
 
 impl Link {
     /// Connects, and runs the TLS and `hello` handshakes. Returns the peer's `Hello` too.
+    ///
+    /// A greeting copies the whole roster, so it is made only for a peer that is there.
     pub(crate) async fn connect(
         dialer: &Dialer,
         address: &str,
         time_max: Duration,
-        greeting: Greeting,
+        greeting: impl FnOnce() -> Greeting,
     ) -> Result<(Self, Hello), LinkError> {
         let connecting = timeout(time_max, dialer.connector.connect(address)).await;
         let stream = connecting.map_err(|_| LinkError::ConnectTimeout(time_max))?.map_err(LinkError::Connect)?;
-        let greeting = async {
+        let handshakes = async {
             let stream = dialer.security.connect(host_of(address), stream).await.map_err(LinkError::Connect)?;
-            Self::handshake(stream, greeting).await
+            Self::handshake(stream, greeting()).await
         };
-        timeout(HELLO_TIME_MAX, greeting).await.map_err(|_| LinkError::Timeout(HELLO_TIME_MAX))?
+        timeout(HELLO_TIME_MAX, handshakes).await.map_err(|_| LinkError::Timeout(HELLO_TIME_MAX))?
     }
 
     /// Runs the `hello` handshake on a stream that is authenticated already.
