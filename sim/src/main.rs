@@ -8,6 +8,10 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use clap::{Parser, Subcommand};
 
+/// The allocator of real nodes.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The exit code if a run violated an invariant or an assertion.
 const BROKEN: u8 = 1;
 

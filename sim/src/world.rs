@@ -5,6 +5,7 @@ mod judge;
 mod link_latency;
 mod meter;
 mod operator;
+mod tick;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,9 +36,6 @@ use meter::Meter;
 /// When simulated time begins.
 const EPOCH: Duration = Duration::from_secs(1_776_000_000);
 
-/// One turn of the world: when a message arrives is no finer than this. Timers are.
-const TICK: Duration = Duration::from_millis(2);
-
 /// Segments that may wait on a connection.
 const TCP_CAPACITY: usize = 4_096;
 
@@ -58,7 +56,7 @@ pub fn run(plan: &Plan) -> anyhow::Result<Verdict> {
     let mut sim = Builder::new()
         .epoch(UNIX_EPOCH + EPOCH)
         .rng_seed(plan.seed)
-        .tick_duration(TICK)
+        .tick_duration(tick::of(&plan.scenario))
         .min_message_latency(LATENCY_MIN)
         .max_message_latency(LATENCY_MIN)
         .simulation_duration(plan.scenario.lasting + plan.scenario.calm + JUDGEMENT_MAX)

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use futures_util::future::{join_all, try_join_all};
 use http::Method;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
@@ -95,6 +96,11 @@ impl Judge {
         self.hosts.iter().filter(|host| !host.has_left()).map(|host| host.number).collect()
     }
 
+    /// Reads all nodes at once. In turn, a hundred nodes would take minutes of simulated time.
+    async fn of_each<Shown>(&self, read: impl AsyncFn(u8) -> anyhow::Result<Shown>) -> anyhow::Result<Vec<Shown>> {
+        try_join_all(self.nodes().into_iter().map(|node| read(node))).await
+    }
+
     pub(super) async fn run(self) {
         sleep(self.plan.scenario.lasting).await;
         while self.history.clients_ended() < self.hosts.len() {
@@ -131,8 +137,8 @@ impl Judge {
         if self.plan.scenario.workload.packages > 0.0 {
             self.pull_packages().await;
         }
-        for node in self.nodes() {
-            match self.copy_of(node).await {
+        for copy in join_all(self.nodes().into_iter().map(|node| self.copy_of(node))).await {
+            match copy {
                 Ok(copy) => self.find(|found| found.copies.push(copy)),
                 Err(error) => self.find(|found| found.troubles.push(format!("{error:#}"))),
             }
@@ -311,10 +317,7 @@ impl Judge {
     async fn ledgers_at_rest(&self) -> anyhow::Result<Vec<LedgerCopy>> {
         loop {
             let before = self.ledger_extents().await?;
-            let mut copies = Vec::new();
-            for node in self.nodes() {
-                copies.push(self.ledger_of(node).await?);
-            }
+            let copies = self.of_each(|node| self.ledger_of(node)).await?;
             let is_level = before.windows(2).all(|pair| pair[0] == pair[1]);
             if is_level && self.ledger_extents().await? == before {
                 return Ok(copies);
@@ -325,11 +328,7 @@ impl Judge {
 
     /// How many events each node has applied.
     async fn ledger_extents(&self) -> anyhow::Result<Vec<Option<u64>>> {
-        let mut extents = Vec::new();
-        for node in self.nodes() {
-            extents.push(self.got(node, "/cluster").await?["ledger"]["applied"].as_u64());
-        }
-        Ok(extents)
+        self.of_each(async |node| Ok(self.got(node, "/cluster").await?["ledger"]["applied"].as_u64())).await
     }
 
     /// Does what an operator does where the disks of most voters are lost: once, and only then.

@@ -30,3 +30,13 @@ fn bytes_over_a_boundary_grow_with_regions_and_not_with_nodes() {
     let picture = std::fs::read_to_string(&file).expect("it was written");
     assert_eq!(picture.matches("<circle").count(), 8, "{picture}");
 }
+
+#[test]
+fn the_ledger_adds_idle_traffic_between_regions() {
+    let idle_bytes = |flags: &[&str]| {
+        let output = simulate(&[&["scale", "--nodes", "3", "--regions", "3", "--seconds", "1"], flags].concat());
+        assert!(output.status.success(), "{}", text(&output));
+        rows(&text(&output))[1][9]
+    };
+    assert!(idle_bytes(&["--ledger"]) > idle_bytes(&[]));
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use futures_util::future::join_all;
 use http::Method;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -27,12 +28,13 @@ impl Judge {
             }
         }
         let closed = self.history.seen().packages.closed.clone();
-        for node in self.nodes() {
+        let pull_all = async |node| {
             for package in closed.iter().map(|closed| &closed.id) {
                 let files = self.pulled(node, package, until).await.map_err(|problem| format!("{problem:#}"));
                 self.history.seen().packages.pulled.push(Pulled { node, package: package.clone(), files });
             }
-        }
+        };
+        join_all(self.nodes().into_iter().map(pull_all)).await;
     }
 
     /// Makes a package of an upload.

@@ -42,10 +42,8 @@ impl Judge {
     }
 
     async fn history_with_copies(&self, queue: &SimulatedQueue) -> anyhow::Result<QueueHistory> {
-        let (begun_at, mut copies) = (now(), Vec::new());
-        for node in self.nodes() {
-            copies.push(self.queue_at(node, &queue.path()).await?);
-        }
+        let (begun_at, path) = (now(), queue.path());
+        let copies = self.of_each(|node| self.queue_at(node, &path)).await?;
         let mut history = QueueHistory { copies, ..queue.history().clone() };
         history.ingests.retain(|ingest| ingest.answered_at < begun_at);
         Ok(history)

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use futures_util::future::try_join_all;
 use http::Method;
 use plimsoll_wire::http::v1::{StaleHistory, StepKind, Whereabouts};
 use tokio::time::{sleep, timeout};
@@ -19,7 +18,7 @@ const CUT_LASTS: Duration = Duration::from_secs(7);
 
 impl Judge {
     pub(super) async fn compare_whereabouts(&self) -> anyhow::Result<()> {
-        try_join_all(self.nodes().into_iter().map(|node| self.next_fetch(node))).await?;
+        self.of_each(|node| self.next_fetch(node)).await?;
         let mut merged = None;
         for number in PULL_REQUESTS {
             let answers = timeout(self.plan.scenario.calm, self.whereabouts_at_rest(number)).await;
@@ -83,10 +82,8 @@ impl Judge {
     /// The answer of each node, with no event in between.
     async fn whereabouts_at_rest(&self, number: u32) -> anyhow::Result<Vec<(u8, Option<Whereabouts>)>> {
         loop {
-            let (before, mut answers) = (self.ledger_extents().await?, Vec::new());
-            for node in self.nodes() {
-                answers.push((node, self.whereabouts_at(node, number).await?));
-            }
+            let before = self.ledger_extents().await?;
+            let answers = self.of_each(async |node| Ok((node, self.whereabouts_at(node, number).await?))).await?;
             if before.windows(2).all(|pair| pair[0] == pair[1]) && self.ledger_extents().await? == before {
                 return Ok(answers);
             }
