@@ -21,7 +21,7 @@ pub const POSTS: f64 = 100.0;
 /// Transitions a second that are waited for elsewhere, at all nodes together.
 pub const WATCHES: f64 = 60.0;
 
-/// Directives and packages a second, of all clients together, where there is a ledger.
+/// Directives and packages a second, of all clients together.
 const DIRECTIVES: f64 = 10.0;
 const PACKAGES: f64 = 1.0;
 
@@ -57,25 +57,20 @@ impl Size {
         Duration::from_secs(if self.nodes > 30 { 20 } else { 8 })
     }
 
-    /// The scenario of a run of it, as a file has it, in which clients post for `posting`. It has no ledger.
+    /// [`Size::scenario`] with all that a node does: directives, packages, two validation queues, a followed repository, and deployments.
     #[must_use]
-    pub fn scenario(self, posting: Duration) -> String {
-        self.with_posts(posting) + "directives = 0.0\n"
-    }
-
-    /// The same with all that a node does: directives, packages, two validation queues, a followed repository, and deployments.
-    #[must_use]
-    pub fn scenario_with_ledger(self, posting: Duration) -> String {
+    pub fn scenario_with_everything(self, posting: Duration) -> String {
         let [directives, packages] = [DIRECTIVES, PACKAGES].map(|rate| rate / f64::from(self.nodes));
         format!(
             "{}directives = {directives:?}\npackages = {packages:?}\n\n\
              [node]\nretention_classes = \"lasting:forever,brief:1s\"\nexpired_files_s = 0\n\n[node.validation]\n",
-            self.with_posts(posting)
+            self.scenario(posting)
         )
     }
 
-    /// It ends within the table `[workload]`.
-    fn with_posts(self, posting: Duration) -> String {
+    /// The scenario of a run of it, as a file has it, in which clients post for `posting`. Its last table is `[workload]`.
+    #[must_use]
+    pub fn scenario(self, posting: Duration) -> String {
         let Self { nodes, regions } = self;
         let lasting = (self.settling() + posting).as_secs();
         let mut text = format!("name = \"scale-{nodes}-{regions}\"\nlasting = \"{lasting}s\"\n");

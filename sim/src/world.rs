@@ -5,7 +5,7 @@ mod judge;
 mod link_latency;
 mod meter;
 mod operator;
-mod tick;
+pub(crate) mod tick;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::until_every;
 use plimsoll_tests::machine::command;
-use plimsoll_tests::node::Start;
+use plimsoll_tests::node::{BACKUP_TOKEN, Start};
 
 use crate::footprint::disk_bytes;
 use crate::load::prepare;
@@ -36,9 +36,10 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     };
     write_random_file(&package).map_err(|error| error.to_string())?;
     seconds(&["push", text(&package), "--name", "large", "--producer", "ci", "--subject", "size"])?;
-    table.row("the first backup, s", seconds(&["backup", text(&backups)])?);
+    let backup = ["backup", text(&backups), "--token", BACKUP_TOKEN];
+    table.row("the first backup, s", seconds(&backup)?);
     table.row("its size, GiB", digits(disk_bytes(&backups)? / f64::from(GIB)));
-    table.row("the next one, without changes, s", seconds(&["backup", text(&backups)])?);
+    table.row("the next one, without changes, s", seconds(&backup)?);
     node.stop();
     table.row("a restore, s", seconds(&["restore", text(&backups), "--data-dir", text(&restored)])?);
 

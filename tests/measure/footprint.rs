@@ -23,7 +23,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         table.at_most(&what, 200.0, process::resident_max_mib(node.process_id()), "MiB");
         node.stop();
         let bytes = (disk_bytes(folder.path())? - empty) / f64::from(ARTIFACTS * TRANSITIONS_EACH);
-        table.row(&format!("{engine}: disk per transition, with journals, bytes"), digits(bytes));
+        table.row(&format!("{engine}: growth of the data directory per transition, bytes"), digits(bytes));
     }
     Ok(())
 }

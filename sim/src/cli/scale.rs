@@ -25,9 +25,9 @@ pub(crate) struct Scale {
     /// For how many simulated seconds clients post.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Add the ledger, with directives, packages, validation and deployments. The bytes a fact then include their traffic.
+    /// Add packages, validation, a followed repository and deployments. The bytes a fact then include their traffic.
     #[arg(long)]
-    ledger: bool,
+    everything: bool,
     /// The seed of all runs.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -46,7 +46,8 @@ impl Scale {
 
     fn job(&self, size: Size) -> Job {
         let path = format!("{} nodes in {} regions", size.nodes, size.regions);
-        let text = if self.ledger { size.scenario_with_ledger(self.posting()) } else { size.scenario(self.posting()) };
+        let text =
+            if self.everything { size.scenario_with_everything(self.posting()) } else { size.scenario(self.posting()) };
         let source = Source::File { path, text };
         Job { source, seed: self.seed, is_twice: false, trace: None, page: None, bug: None }
     }

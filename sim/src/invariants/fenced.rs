@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use super::Run;
 use crate::history::Outcome;
+use crate::world::tick::TICK_MAX;
 
 /// A node sees within this that its clock is off: some heartbeats of its peers (`pulse_ms`).
 const NOTICED: Duration = Duration::from_secs(15);
 
 /// Clocks advance in ticks, so a stamp may be this much further ahead.
-const GRAIN: Duration = Duration::from_millis(5);
+const GRAIN: Duration = TICK_MAX;
 
 /// Nodes with right clocks that showed what is from too far ahead.
 #[must_use]

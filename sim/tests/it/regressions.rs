@@ -14,10 +14,14 @@ fn seed_of(path: &Path) -> &str {
 /// Runs that broke a promise, and of which no smaller one was found that breaks the same.
 const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "506455"],
+    // A leader that was replaced sent entries with a gap before them.
+    &["changing-leaders", "--seed", "20422"],
     // Two nodes that started afresh lost their votes, though they had their seats still.
     &["--seconds", "20", "--seed", "30058"],
     // A new node that got no response from any peer formed a ledger, although its cluster had one.
     &["--seconds", "20", "--seed", "800166"],
+    // A node that led for a moment waited for ever for a change of the ledger's seats, and had no place there any more.
+    &["packages", "--seed", "61"],
     // A dead member had spoken the first version of the protocol, and no command of the ledger was taken any more for it.
     &["--seconds", "10", "--seed", "609167337"],
     // A node rejoined with a new id and its old seat, and the leader kept removing the seat because the old id was gone.

@@ -32,11 +32,11 @@ fn bytes_over_a_boundary_grow_with_regions_and_not_with_nodes() {
 }
 
 #[test]
-fn the_ledger_adds_idle_traffic_between_regions() {
-    let idle_bytes = |flags: &[&str]| {
-        let output = simulate(&[&["scale", "--nodes", "3", "--regions", "3", "--seconds", "1"], flags].concat());
+fn packages_and_validation_add_traffic_between_regions() {
+    let bytes_a_fact = |flags: &[&str]| {
+        let output = simulate(&[&["scale", "--nodes", "3", "--regions", "3", "--seconds", "2"], flags].concat());
         assert!(output.status.success(), "{}", text(&output));
-        rows(&text(&output))[1][9]
+        rows(&text(&output))[1][7]
     };
-    assert!(idle_bytes(&["--ledger"]) > idle_bytes(&[]));
+    assert!(bytes_a_fact(&["--everything"]) > bytes_a_fact(&[]));
 }
