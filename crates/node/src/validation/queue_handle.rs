@@ -130,6 +130,11 @@ impl QueueHandle {
         Ok(self.read(|state| state.queue()).await?.unwrap_or_default())
     }
 
+    /// Whether any results of the queue have listed a project.
+    pub(super) async fn has_projects(&self) -> Result<bool, LedgerError> {
+        Ok(self.read(|state| state.project_count()).await? > 0)
+    }
+
     /// An event of the queue that this node has applied.
     pub(crate) fn event(&self, sequence: Sequence) -> Result<validation::Event, LedgerError> {
         let (ledger, tenant) = (self.ledger.ledger(), &self.settings.tenant);

@@ -31,7 +31,7 @@ pub(super) async fn run(queue: Arc<QueueHandle>) {
 }
 
 async fn announce(queue: &QueueHandle) -> Result<(), QueueError> {
-    if queue.read(|state| state.project_count()).await? > 0
+    if queue.has_projects().await?
         && let Some(turns) = queue.read_with_index(turns).await?
     {
         queue.submit_until_decided(Action::AnnounceProjects(turns)).await?;

@@ -119,7 +119,9 @@ impl RemoteBuild<'_> {
                 }
                 self.finish(self.with_log(run, end).await).await?;
                 // Those of a green run only bring the names of projects, which are worth neither a delay nor a retry.
+                // A queue without projects spends a call on them only for a full build, such as its first one.
                 if outcome == AttemptOutcome::Succeeded
+                    && (self.build.base.is_none() || self.queue.has_projects().await?)
                     && let Ok(Some(file)) = self.runner.results(&self.build, run).await
                 {
                     self.record_results(&file).await;
@@ -177,7 +179,7 @@ impl RemoteBuild<'_> {
     async fn results_of_red(&self, run: &Run) -> Result<Option<BuildResults>, QueueError> {
         let fetch = || self.runner.results(&self.build, run);
         // A queue that has never had projects probably has no results now, and must not wait for them.
-        if self.queue.read(|state| state.project_count()).await? == 0 {
+        if !self.queue.has_projects().await? {
             return Ok(fetch().await.unwrap_or_else(|error| {
                 let Build { queue, head, .. } = &self.build;
                 tracing::warn!(%queue, commit = %head, %error, "cannot look for the results of a run");

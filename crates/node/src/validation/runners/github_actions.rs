@@ -68,8 +68,17 @@ pub(crate) struct GithubActions {
     options: ActionsOptions,
     client: Client,
     clock: WallClock,
-    /// The entity tags and states of the newest runs. An answer of 304 does not count against the primary rate limit.
-    polled: Mutex<BTreeMap<u64, (HeaderValue, RunStatus)>>,
+    /// The newest runs, by id.
+    polled: Mutex<BTreeMap<u64, PolledRun>>,
+}
+
+/// What the latest poll of a run has found.
+struct PolledRun {
+    /// An answer of 304 does not count against the primary rate limit.
+    entity_tag: HeaderValue,
+    status: RunStatus,
+    /// Known if the run has failed: its status takes the list of its jobs.
+    decisive_job: Option<u64>,
 }
 
 impl GithubActions {
@@ -103,13 +112,21 @@ impl GithubActions {
         Ok(jobs)
     }
 
-    fn polled(&self) -> MutexGuard<'_, BTreeMap<u64, (HeaderValue, RunStatus)>> {
+    async fn decisive_job(&self, run: &Run) -> Result<Option<u64>, RunnerError> {
+        let known = run.id.as_str().parse().ok().and_then(|id| self.polled().get(&id)?.decisive_job);
+        match known {
+            Some(job) => Ok(Some(job)),
+            None => Ok(resources::decisive_job(&self.jobs(run).await?)),
+        }
+    }
+
+    fn polled(&self) -> MutexGuard<'_, BTreeMap<u64, PolledRun>> {
         self.polled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn remember(&self, run: u64, tag: HeaderValue, status: RunStatus) {
+    fn remember(&self, id: u64, run: PolledRun) {
         let mut polled = self.polled();
-        polled.insert(run, (tag, status));
+        polled.insert(id, run);
         if polled.len() > 2 * SLOTS_MAX as usize {
             polled.pop_first();
         }
@@ -166,7 +183,7 @@ impl Runner for GithubActions {
     async fn status(&self, _: &Build, run: &Run) -> Result<RunStatus, RunnerError> {
         // The queue may have had another runner when the attempt was taken.
         let Ok(id) = run.id.as_str().parse() else { return Ok(RunStatus::Missing) };
-        let (tag, known) = self.polled().get(&id).cloned().unzip();
+        let (tag, known) = self.polled().get(&id).map(|run| (run.entity_tag.clone(), run.status.clone())).unzip();
         let answer = self.client.send(&self.path(&format!("runs/{id}")), Call::Get(tag.as_ref())).await?;
         match (answer.status, known) {
             (StatusCode::NOT_MODIFIED, Some(known)) => Ok(known),
@@ -176,18 +193,16 @@ impl Runner for GithubActions {
                 Ok(RunStatus::Missing)
             }
             _ => {
-                let status = match parse::<WorkflowRun>(&answer)?.status() {
-                    RunStatus::Ended(AttemptOutcome::Failed, _)
-                        if resources::failed_without_a_step(&self.jobs(run).await?) =>
-                    {
-                        let cause =
-                            "the jobs failed before their first step, as with a spending limit or a failed payment";
-                        RunStatus::Ended(AttemptOutcome::NotStarted, Label::new(cause))
-                    }
-                    status => status,
-                };
-                if let Some(tag) = answer.headers.get(header::ETAG) {
-                    self.remember(id, tag.clone(), status.clone());
+                let mut status = parse::<WorkflowRun>(&answer)?.status();
+                let has_failed = matches!(status, RunStatus::Ended(AttemptOutcome::Failed, _));
+                let jobs = if has_failed { self.jobs(run).await? } else { Vec::new() };
+                if resources::failed_without_a_step(&jobs) {
+                    let cause = "the jobs failed before their first step, as with a spending limit or a failed payment";
+                    status = RunStatus::Ended(AttemptOutcome::NotStarted, Label::new(cause));
+                }
+                if let Some(entity_tag) = answer.headers.get(header::ETAG).cloned() {
+                    let decisive_job = resources::decisive_job(&jobs);
+                    self.remember(id, PolledRun { entity_tag, status: status.clone(), decisive_job });
                 }
                 Ok(status)
             }
@@ -202,7 +217,7 @@ impl Runner for GithubActions {
 
     /// The log of one job. That of the whole run is a ZIP archive, whose end is of no use.
     async fn log(&self, _: &Build, run: &Run) -> Result<String, RunnerError> {
-        let Some(job) = resources::decisive_job(&self.jobs(run).await?) else { return Ok(String::new()) };
+        let Some(job) = self.decisive_job(run).await? else { return Ok(String::new()) };
         let tail = self.client.download(&self.path(&format!("jobs/{job}/logs")), Keep::Last(OUTPUT_BYTES_MAX)).await?;
         // The log begins with a byte order mark, and its tail may begin within a character.
         Ok(String::from_utf8_lossy(&tail).trim_start_matches(['\u{feff}', char::REPLACEMENT_CHARACTER]).to_owned())

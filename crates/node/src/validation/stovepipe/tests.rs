@@ -49,6 +49,7 @@ validation.queues = [
     { tenant = "acme", name = "m/main", git = "fake", runner = "fake", poll_s = 0 },
     { tenant = "acme", name = "open", git = "fake", runner = "fake", poll_s = 0, open_ingest = true },
     { tenant = "acme", name = "reported", git = "fake", runner = "external", poll_s = 0 },
+    { tenant = "acme", name = "worked", git = "fake", poll_s = 0 },
     { tenant = "acme", name = "promoted", git = "fake", runner = "fake", poll_s = 0, promote = "refs/heads/green" },
     { tenant = "acme", name = 'a"b\c', git = "fake", branch = "polled", poll_s = 1 },
     { tenant = "other", name = "m/main", git = "fake", runner = "fake", poll_s = 0 },

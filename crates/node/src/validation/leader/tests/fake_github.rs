@@ -37,6 +37,7 @@ pub(super) struct Github {
     /// Whether it is an Enterprise Server that does not know `return_run_details`.
     pub(super) is_old: bool,
     pub(super) is_down: bool,
+    pub(super) are_artifacts_down: bool,
     /// Whether a spending limit keeps jobs from starting.
     pub(super) is_unpaid: bool,
     /// The rest of the primary rate limit. It is reset five minutes after the start.
@@ -98,6 +99,7 @@ impl Github {
             moved_to: None,
             is_old: false,
             is_down: false,
+            are_artifacts_down: false,
             is_unpaid: false,
             remaining: 5_000,
             faults: BTreeMap::new(),
@@ -183,6 +185,7 @@ impl Github {
                 });
                 page(request, "jobs", &jobs.collect::<Vec<_>>())
             }
+            ("GET", ["runs", _, "artifacts"]) if self.are_artifacts_down => error(500, "Server Error"),
             ("GET", ["runs", _, "artifacts"]) => {
                 let artifact = |(id, bytes): (usize, &Vec<u8>)| json!({"id": id, "name": "stovepipe-results", "size_in_bytes": bytes.len()});
                 page(request, "artifacts", &self.artifacts.iter().enumerate().map(artifact).collect::<Vec<_>>())

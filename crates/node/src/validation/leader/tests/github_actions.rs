@@ -97,6 +97,14 @@ impl Setup {
         queue.runner.as_ref().unwrap().log(&build, attempt.run.as_ref().unwrap()).await
     }
 
+    /// Validates a new commit, and returns how much of the rate limit that took.
+    async fn cost_of(&self, expected: &[AttemptOutcome]) -> u64 {
+        let before = self.github.state().remaining;
+        self.validate(expected).await;
+        sleep(SECOND).await;
+        before - self.github.state().remaining
+    }
+
     /// The seconds between the calls.
     fn pauses(&self) -> Vec<u64> {
         self.github.state().calls.windows(2).map(|pair| pair[1] - pair[0]).collect()
@@ -263,12 +271,17 @@ async fn a_token_without_requests_sends_none_until_its_reset() {
 #[tokio::test(start_paused = true)]
 async fn polling_an_unchanged_run_is_free() {
     let setup = Setup::new(&[&[(0, "in_progress"), (90, "completed:success")]]).await;
-    setup.validate(&[Succeeded]).await;
-    assert_eq!(
-        5_000 - setup.github.state().remaining,
-        6,
-        "the dispatch, two states, the jobs, the log and the artifacts"
-    );
+    assert_eq!(setup.cost_of(&[Succeeded]).await, 6, "the dispatch, two states, the jobs, the log and the artifacts");
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_results_a_green_run_takes_five_requests_and_a_red_one_six() {
+    let green: Script<'_> = &[(0, "in_progress"), (4, "completed:success")];
+    let setup = Setup::new(&[green, green, RED]).await;
+    setup.cost_of(&[Succeeded]).await;
+    assert_eq!(setup.cost_of(&[Succeeded]).await, 5, "the dispatch, two states, the jobs and the log");
+    assert_eq!(setup.cost_of(&[Failed; 2]).await, 2 * 6, "the same, and the artifacts");
+    assert!(setup.node.queue.project_index.lock().await.queue().line.is_none(), "no index of projects is built");
 }
 
 #[tokio::test(start_paused = true)]
@@ -416,4 +429,29 @@ async fn the_newest_artifact_gives_the_results_and_a_bad_one_costs_no_verdict() 
         let found = format!("{} of {}, {:?}", results.broken, results.listed.count(), results.error);
         assert!(found.contains(expected), "{found}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_green_run_and_those_of_a_queue_with_projects_bring_new_names() {
+    let setup = Setup::new(&[GREEN]).await;
+    for (count, name) in [(1, "cart"), (2, "search")] {
+        setup.github.state().artifacts = vec![json!({"projects": [{"name": name, "degree": 0}]}).to_string().into()];
+        setup.validate(&[Succeeded]).await;
+        until(async || setup.node.queue.read(|state| state.project_count()).await.unwrap() == count).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn artifacts_that_cannot_be_listed_cost_no_verdict_and_only_a_queue_with_projects_records_why() {
+    let setup = Setup::new(&[RED]).await;
+    setup.github.state().artifacts = vec![r#"{"projects": [{"name": "cart", "degree": 1}]}"#.into()];
+    let results = async |are_artifacts_down| {
+        setup.github.state().are_artifacts_down = are_artifacts_down;
+        let request = setup.validate(&[Failed; 2]).await;
+        setup.node.queue.read(|state| state.results_of(&request)).await.unwrap()
+    };
+    assert!(results(true).await.is_none());
+    assert_eq!(results(false).await.unwrap().broken, 1);
+    let error = results(true).await.unwrap().error.unwrap().to_string();
+    assert!(error.contains("the CI system did not deliver them"), "{error}");
 }

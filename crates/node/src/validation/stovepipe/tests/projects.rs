@@ -73,3 +73,29 @@ async fn a_queue_is_enabled_for_the_commits_of_its_branch_also_while_it_is_pause
         assert_eq!(status.map(|status| status.enablement), *expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn late_results_add_an_event_to_the_history_and_change_none() {
+    let fixture = Fixture::start().await;
+    fixture.repository.commit(MAIN, "A");
+    fixture.ingest("all", ordinary("worked")).await.unwrap();
+    let post = async |route: &str, body: serde_json::Value| {
+        sleep(Duration::from_secs(1)).await;
+        fixture.http(&format!("POST /validation/queues/worked/{route}"), &body.to_string()).await;
+    };
+    let lease = |attempt| format!("the lease of attempt {attempt}");
+    for attempt in [1, 2] {
+        post("take", json!({"lease": lease(attempt), "worker": "w"})).await;
+        post(&format!("requests/1/attempts/{attempt}/finish"), json!({"lease": lease(attempt), "outcome": "failed"}))
+            .await;
+    }
+    let events = async || fixture.history("all", "worked", "1").await.unwrap().events;
+    let before = events().await;
+
+    let text = r#"{"projects": [{"name": "a", "degree": 0}, {"name": "b", "degree": 1}]}"#;
+    post("requests/1/attempts/2/results", json!({"lease": lease(2), "results": {"text": text}})).await;
+    let mut after = events().await;
+    let added = after.pop().unwrap().occurrence;
+    assert_eq!(added, Some(history_event::Occurrence::Event("project_facts_recorded".to_owned())));
+    assert_eq!(after, before);
+}
