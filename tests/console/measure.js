@@ -48,7 +48,7 @@ async function firstViews(browser, node, storageState) {
   for (const address of ["/readyz", ...ADDRESSES, SEARCH]) {
     const times = [];
     let bytes;
-    for (let round = 0; round < 5; round++) {
+    for (let round = 0; round < 7; round++) {
       const tab = await newTab(browser, { storageState });
       await tab.context().unrouteAll();
       await tab.goto(`${node.url}/healthz`);
@@ -102,7 +102,7 @@ async function openPages(node, cookie) {
 async function load(node, cookie) {
   const env = { PLIMSOLL_URL: node.url, PLIMSOLL_TOKEN: ADMIN };
   const rate = async (kind) => {
-    const given = ["--output", "json", "bench", kind, "--max", "--seconds", "2", "--warmup", "0.5"];
+    const given = ["--output", "json", "bench", kind, "--max", "--seconds", "5", "--warmup", "1"];
     const { stdout } = await promisify(execFile)(BINARY, given, { env });
     return Number(/"\w*per_s\w*": ?([\d.]+)/.exec(stdout)[1]);
   };

@@ -1,8 +1,5 @@
 //! A crash, backups and a restore of one node with a million transitions and a package of 1 GiB.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _};
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli::{self, text};
@@ -12,6 +9,7 @@ use plimsoll_tests::node::{BACKUP_TOKEN, Start};
 
 use crate::footprint::disk_bytes;
 use crate::load::prepare;
+use crate::packages::fill;
 use crate::table::{Table, digits};
 
 const GIB: u32 = 1 << 30;
@@ -34,7 +32,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         let run = cli::run(&url, arguments);
         if run.code == 0 { Ok(digits(begun.elapsed().as_secs_f64())) } else { Err(run.remarks) }
     };
-    write_random_file(&package).map_err(|error| error.to_string())?;
+    fill(&package, 1, GIB as usize, 0);
+    command("sync", &["--file-system", text(&package)])?;
     seconds(&["push", text(&package), "--name", "large", "--producer", "ci", "--subject", "size"])?;
     let backup = ["backup", text(&backups), "--token", BACKUP_TOKEN];
     table.row("the first backup, s", seconds(&backup)?);
@@ -48,11 +47,4 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     command("sync", &["--file-system", text(&copy)])?;
     table.row("`cp -r` of the data directory, and `sync`, s", digits(begun.elapsed().as_secs_f64()));
     Ok(())
-}
-
-fn write_random_file(folder: &Path) -> io::Result<()> {
-    fs::create_dir(folder)?;
-    let mut file = File::create(folder.join("file"))?;
-    io::copy(&mut File::open("/dev/urandom")?.take(GIB.into()), &mut file)?;
-    file.sync_all()
 }

@@ -20,5 +20,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         return Err(run.remarks);
     }
     table.quote(&run.answers, run.code == 0);
+    if run.code != 0 {
+        println!("\n{}", run.remarks);
+    }
     Ok(())
 }

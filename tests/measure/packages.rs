@@ -48,7 +48,7 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
 }
 
 /// Makes a folder of files, none like any other.
-fn fill(folder: &Path, files: usize, bytes: usize, seed: u8) {
+pub(crate) fn fill(folder: &Path, files: usize, bytes: usize, seed: u8) {
     fs::create_dir_all(folder).expect("a folder");
     // SplitMix64, as it is quick: a file of zeros would be no work for a disk.
     let mut state = u64::from(seed) << 56;
