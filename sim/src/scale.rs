@@ -200,6 +200,13 @@ mod tests {
     use crate::scenario::file::read;
 
     #[test]
+    fn everything_has_packages_and_queues() {
+        let scenario = read("scale", &SMALLEST.scenario_with_everything(Duration::from_secs(5))).unwrap();
+        assert!(scenario.workload.packages > 0.0);
+        assert!(scenario.queue_limits().is_some());
+    }
+
+    #[test]
     fn every_size_is_a_scenario() {
         let sizes = Size::all(&[100, 10, 2], &[3, 10, 1]);
         let told: Vec<(u8, u8)> = sizes.iter().map(|size| (size.nodes, size.regions)).collect();

@@ -20,7 +20,7 @@ use turmoil::{Builder, Sim};
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, broken, green, is_retired, reported};
+use crate::invariants::{Run, broken, fenced, green, is_retired, reported};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::trace::set_now;
@@ -181,7 +181,7 @@ fn judged(
         damages: injector.damages,
         right_clocks: right_clocks(plan),
         far_off: far_off(plan, drift_max),
-        drift_max,
+        drift_max: fenced::drift_max_with(tick::of(&plan.scenario), drift_max),
         copies: found.copies,
         ledgers: found.ledgers,
         is_ledger_recovered: found.is_recovered,

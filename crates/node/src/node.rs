@@ -64,7 +64,7 @@ impl Node {
         mut validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
         let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
-        let (random, (router, description)) = (SplitMix64::new(platform.seed), routes::described_routes());
+        let random = SplitMix64::new(platform.seed);
         let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform)).transpose()?;
         let (projections, writer) = open_store(&options, &platform, &random)?;
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
@@ -103,7 +103,7 @@ impl Node {
             backlog: Backlog::open(&projections).map_err(FormatError::Read)?,
             sources: Sources::default(),
             indexes: start_indexes(&mut background, &projections),
-            metrics: Metrics::new(identity.node, routes::measured(&description))
+            metrics: Metrics::new(identity.node, routes::ROUTES.measured.clone())
                 .with_webhooks(validation.webhooks.clone()),
             draining: Arc::default(),
             log_lines_lost: platform.log_lines_lost,
@@ -115,7 +115,7 @@ impl Node {
         start_reports(&mut background, &app, platform.github.as_ref());
         start_announcements(&mut background, &app, &validation.webhooks, platform.github.as_ref());
         start_forges(&mut background, &app, identity.node, platform.github);
-        let api = routes::api(router, app.clone(), &options.cors_origins, random.draw());
+        let api = routes::api(routes::ROUTES.router.clone(), app.clone(), &options.cors_origins, random.draw());
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,

@@ -6,6 +6,8 @@
 mod docs;
 mod openapi;
 
+use std::sync::LazyLock;
+
 use axum::Router;
 use http::{Method, Uri};
 use utoipa::openapi::OpenApi;
@@ -24,8 +26,21 @@ use crate::{
     whereabouts,
 };
 
+/// What a node needs of [`described_routes`].
+pub(crate) struct Routes {
+    pub(crate) router: Router<App>,
+    /// The methods and paths that have metrics of their own: those of the description, and those of the console.
+    pub(crate) measured: Vec<(Method, String)>,
+}
+
+/// Describing the routes is most of the start of a simulated node, so all nodes of a process share them. Their state is in [`App`].
+pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
+    let (router, description) = described_routes();
+    Routes { router, measured: described(&description).into_iter().chain(console::routes()).collect() }
+});
+
 /// Every described route, without the node it will serve, and its description.
-pub(crate) fn described_routes() -> (Router<App>, OpenApi) {
+fn described_routes() -> (Router<App>, OpenApi) {
     let (routes, mut description) = OpenApiRouter::with_openapi(openapi::base())
         .merge(projections::routes::router())
         .merge(tagged("directives", directives::routes::router()))
@@ -58,13 +73,8 @@ pub fn openapi_json() -> String {
     text
 }
 
-/// The methods and paths that have metrics of their own: those of the description, and those of the console.
-pub(crate) fn measured(description: &OpenApi) -> Vec<(Method, String)> {
-    described(description).into_iter().chain(console::routes()).collect()
-}
-
 /// The methods and paths of a description, the paths as the router matches them.
-pub(crate) fn described(description: &OpenApi) -> Vec<(Method, String)> {
+fn described(description: &OpenApi) -> Vec<(Method, String)> {
     let paths = description.paths.paths.iter();
     let methods = paths.flat_map(|(path, item)| {
         let methods = [

@@ -26,6 +26,8 @@ pub(crate) struct Scale {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     /// Add packages, validation, a followed repository and deployments. The bytes a fact then include their traffic.
+    ///
+    /// Clients then write 10 directives a second in all, instead of one at each node.
     #[arg(long)]
     everything: bool,
     /// The seed of all runs.

@@ -5,13 +5,17 @@ use std::time::Duration;
 
 use super::Run;
 use crate::history::Outcome;
-use crate::world::tick::TICK_MAX;
 
 /// A node sees within this that its clock is off: some heartbeats of its peers (`pulse_ms`).
 const NOTICED: Duration = Duration::from_secs(15);
 
 /// Clocks advance in ticks, so a stamp may be this much further ahead.
-const GRAIN: Duration = TICK_MAX;
+const GRAIN: Duration = Duration::from_millis(5);
+
+/// The bound of the drift for a run, whose ticks may be longer than [`GRAIN`].
+pub(crate) fn drift_max_with(tick: Duration, drift_max: Duration) -> Duration {
+    drift_max + tick.saturating_sub(GRAIN)
+}
 
 /// Nodes with right clocks that showed what is from too far ahead.
 #[must_use]

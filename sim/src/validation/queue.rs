@@ -20,11 +20,12 @@ use crate::net::Weather;
 use crate::plan::Plan;
 use crate::scenario::queues::QueueLimits;
 use crate::workload::now;
+use crate::world::tick;
 
 pub(super) const BRANCH: &str = "refs/heads/main";
 
-/// The one-way latency of servers outside the cluster. It is above a tick of the world, so times taken at two hosts are in causal order.
-const LATENCY_MS: Range<u64> = 5..60;
+/// The one-way latency of servers outside the cluster, beyond one tick. That tick keeps times taken at two hosts in causal order.
+const LATENCY_MS: Range<u64> = 3..58;
 
 /// A queue's repository and history, and its clients' way to the nodes.
 pub(crate) struct SimulatedQueue {
@@ -140,9 +141,10 @@ impl SimulatedQueue {
 
     /// Delays a call to a server, and its answer. A node that crashes in between leaves an effect that it does not know of.
     pub(super) async fn with_latency<Output>(&self, call: impl Future<Output = Output>) -> Output {
-        tokio::time::sleep(self.random_millis(LATENCY_MS)).await;
+        let latency = || tick::of(&self.plan.scenario) + self.random_millis(LATENCY_MS);
+        tokio::time::sleep(latency()).await;
         let output = call.await;
-        tokio::time::sleep(self.random_millis(LATENCY_MS)).await;
+        tokio::time::sleep(latency()).await;
         output
     }
 }

@@ -9,14 +9,12 @@ use crate::scenario::{Assertion, Links, Scenario};
 const TICK_MIN: Duration = Duration::from_millis(2);
 
 /// Well below the heartbeats and timeouts of a node.
-pub(crate) const TICK_MAX: Duration = Duration::from_millis(10);
+const TICK_MAX: Duration = Duration::from_millis(10);
 
 /// The latency of the fastest link at the start, so that no latency is off by more than itself.
-pub(super) fn of(scenario: &Scenario) -> Duration {
+pub(crate) fn of(scenario: &Scenario) -> Duration {
     // Arrivals are rounded up to a step, which would add to the latencies that are asserted.
-    let asserts_latency = scenario.assertions.iter().any(|assertion| matches!(assertion, Assertion::Percentile { .. }));
-    // The invariants of queues compare times of several hosts, which are in causal order only if they are a step apart.
-    if asserts_latency || scenario.queue_limits().is_some() {
+    if scenario.assertions.iter().any(|assertion| matches!(assertion, Assertion::Percentile { .. })) {
         return TICK_MIN;
     }
     let Links { within, between, pairs } = &scenario.links;
@@ -39,8 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_that_asserts_a_latency_or_has_queues_takes_the_shortest_steps() {
-        assert_eq!(tick_ms("links.within.latency = '10ms'\nnode.validation = {}"), 2);
+    fn a_scenario_that_asserts_a_latency_takes_the_shortest_steps() {
         assert_eq!(tick_ms("links.within.latency = '10ms'\nassert = ['cursor_lag p99 below 1s']"), 2);
     }
 }

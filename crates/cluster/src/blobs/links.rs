@@ -53,7 +53,7 @@ impl BlobLinks {
             (None, false) => return shared.ok_or(LinkError::Ended),
             _ => {}
         }
-        let greeting = Greeting { is_pinged: true, ..self.context.greeting(false) };
+        let greeting = || Greeting { is_pinged: true, ..self.context.greeting(false) };
         match self.pool.connect(&self.context.dialer, node, &address, greeting).await {
             Ok(link) => Ok(BlobLink { link, is_dedicated: true }),
             Err(error) => {

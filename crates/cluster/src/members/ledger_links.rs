@@ -77,7 +77,7 @@ impl LedgerLinks {
         let mut connecting = lock(&self.connecting);
         while connecting.try_join_next().is_some() {}
         connecting.spawn(async move {
-            if let Err(error) = pool.connect(&context.dialer, node, &address, context.greeting(false)).await {
+            if let Err(error) = pool.connect(&context.dialer, node, &address, || context.greeting(false)).await {
                 tracing::debug!(peer = %node, %error, "no connection for the ledger");
             }
         });

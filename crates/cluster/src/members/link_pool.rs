@@ -46,9 +46,9 @@ impl LinkPool {
         dialer: &Dialer,
         node: NodeId,
         address: &str,
-        greeting: Greeting,
+        greeting: impl FnOnce() -> Greeting,
     ) -> Result<Link, LinkError> {
-        let (link, hello) = Link::connect(dialer, address, CONNECT_TIMEOUT, || greeting).await?;
+        let (link, hello) = Link::connect(dialer, address, CONNECT_TIMEOUT, greeting).await?;
         if hello.member.node != node {
             return Err(LinkError::AnotherNode);
         }

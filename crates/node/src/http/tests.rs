@@ -21,14 +21,14 @@ use crate::app::Inner;
 use crate::config::CorsOrigins;
 use crate::platform::DateHeader;
 use crate::platform::fixture::Handed;
-use crate::routes::{api, described_routes};
+use crate::routes::{ROUTES, api};
 
 /// The API of a node in memory, with two routes for tests: one panics, one waits until it is let go.
 fn test_api(cors_origins: &CorsOrigins, held: Arc<Notify>) -> (Api, App, watch::Sender<bool>) {
     let (app, _) = App::in_memory();
     let (stop, stopping) = watch::channel(false);
     let app = App::new(Inner { stopping, ..app.into_inner() });
-    let (routes, _) = described_routes();
+    let routes = ROUTES.router.clone();
     let routes = routes.route("/panic", axum::routing::get(async || -> &'static str { panic!("on purpose") })).route(
         "/held",
         axum::routing::get(async move || {
@@ -210,7 +210,7 @@ async fn writes_that_are_refused_unread_are_counted() {
 async fn a_node_is_ready_until_it_cannot_take_writes() {
     let ready = |inner: Inner| async {
         let app = App::new(inner);
-        let (routes, _) = described_routes();
+        let routes = ROUTES.router.clone();
         let answer = ask_of(&api(routes, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
         (answer.status.as_u16(), answer.body)
     };

@@ -109,7 +109,7 @@ impl Node {
             free_bytes,
             reserve_bytes: 1,
         });
-        let (routes, _) = crate::routes::described_routes();
+        let routes = crate::routes::ROUTES.router.clone();
         let router = crate::routes::with_console(routes, app.clone(), &CorsOrigins::None);
         (Self { app, router, stop }, writer)
     }
