@@ -106,7 +106,7 @@ pub struct Run {
     pub right_clocks: BTreeSet<u8>,
     /// Nodes whose clocks were far off, from when to when, while nothing else went wrong.
     pub far_off: Vec<(u8, Duration, Duration)>,
-    /// How far ahead of a node's clock a fact may lie.
+    /// How far ahead of a node's clock a fact may lie. In a run with long steps, it includes up to 5 ms for them.
     pub drift_max: Duration,
     /// None.
     #[deprecated(note = "no node starts afresh any more")]

@@ -43,6 +43,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_long_ticks_widen_the_bound() {
+        let bound_ms = |tick_ms| drift_max_with(Duration::from_millis(tick_ms), Duration::from_millis(500)).as_millis();
+        assert_eq!([2, 5, 10].map(bound_ms), [500, 500, 505]);
+    }
+
+    #[test]
     fn a_stamp_from_too_far_ahead_is_found_where_the_clock_is_right() {
         let mut run = sound();
         run.seen.ahead.insert(1, Duration::from_secs(3));
