@@ -1,7 +1,7 @@
 //! Reads the verdicts of a queue for the whole repository, or for one project.
 
 use plimsoll_domain::ledger::validation::{
-    self, CommitId, Degree, LinePosition, LineVerdict, ProjectName, ProjectVerdicts, Queue, Why,
+    self, CommitId, Degree, LinePosition, LineVerdict, ProjectName, ProjectVerdicts, Queue, Verdict, Why,
 };
 use plimsoll_store::ledger::LedgerError;
 
@@ -12,6 +12,7 @@ pub(crate) struct Verdicts<'a> {
     pub(crate) handle: &'a QueueHandle,
     pub(crate) state: &'a LocalState<'a>,
     pub(crate) project: Option<ProjectVerdicts<'a>>,
+    has_projects: bool,
 }
 
 impl QueueHandle {
@@ -21,16 +22,24 @@ impl QueueHandle {
         read: impl Fn(&Verdicts<'_>) -> Result<Value, LedgerError>,
     ) -> Result<Value, LedgerError> {
         let Some(name) = project else {
-            return self.read(|state| read(&Verdicts { handle: self, state, project: None })).await;
+            return self.read(|state| read(&Verdicts::new(self, state, None)?)).await;
         };
         self.read_with_index(|state, index| {
-            read(&Verdicts { handle: self, state, project: Some(ProjectVerdicts::new(state, index, name)?) })
+            read(&Verdicts::new(self, state, Some(ProjectVerdicts::new(state, index, name)?))?)
         })
         .await
     }
 }
 
-impl Verdicts<'_> {
+impl<'a> Verdicts<'a> {
+    fn new(
+        handle: &'a QueueHandle,
+        state: &'a LocalState<'a>,
+        project: Option<ProjectVerdicts<'a>>,
+    ) -> Result<Self, LedgerError> {
+        Ok(Self { handle, state, project, has_projects: state.project_count()? > 0 })
+    }
+
     pub(crate) fn queue(&self) -> Result<Queue, LedgerError> {
         match &self.project {
             Some(project) => Ok(project.queue()),
@@ -46,13 +55,13 @@ impl Verdicts<'_> {
         }
     }
 
-    /// The degree at a commit of the line.
-    pub(crate) fn degree(&self, commit: &CommitId) -> Result<Option<f64>, LedgerError> {
-        if let Some(project) = &self.project {
-            return Ok(project.degree(commit).map(Degree::get));
+    /// The degree at a commit of the line, given the verdict of the repository there.
+    pub(crate) fn degree(&self, commit: &CommitId, verdict: Option<Verdict>) -> Result<Option<f64>, LedgerError> {
+        match &self.project {
+            Some(project) => Ok(project.degree(commit).map(Degree::get)),
+            None if self.has_projects => verdict.map(|verdict| self.state.degree(verdict)).transpose(),
+            None => Ok(verdict.map(|verdict| verdict.colour.degree())),
         }
-        let verdict = self.state.verdict_of(commit)?;
-        verdict.map(|verdict| self.state.degree(verdict)).transpose()
     }
 
     pub(crate) fn why(&self, commit: &CommitId, green: Option<&LineVerdict>) -> Result<Why, LedgerError> {
@@ -62,9 +71,7 @@ impl Verdicts<'_> {
     /// A misspelled project is green wherever unaffected ones are, so its verdicts alone would not give it away.
     pub(crate) fn warning(&self) -> Option<String> {
         let unknown = self.project.as_ref().filter(|project| project.number.is_none())?;
-        Some(format!(
-            "no results of {} have listed the project {:?} so far: check its name",
-            self.state.name, unknown.name
-        ))
+        let advice = if self.has_projects { "check its name" } else { "the queue has no projects yet" };
+        Some(format!("no results of {} have listed the project {:?} so far: {advice}", self.state.name, unknown.name))
     }
 }

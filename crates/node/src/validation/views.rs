@@ -13,7 +13,7 @@ fn text(value: Option<&impl ToString>) -> Option<String> {
 }
 
 pub(crate) fn queue(verdicts: &Verdicts<'_>) -> Result<v1::ValidationQueue, LedgerError> {
-    let Verdicts { handle, state, project } = verdicts;
+    let Verdicts { handle, state, project, .. } = verdicts;
     let settings = &handle.settings;
     let queue = verdicts.queue()?;
     let requests =
@@ -62,15 +62,17 @@ pub(crate) fn commit(
         author: commit.author.to_string(),
         committed_at: commit.committed_at.to_text(),
         merged: commit.merged.iter().map(ToString::to_string).collect(),
-        degree: verdicts.degree(&commit.id)?,
+        degree: verdicts.degree(&commit.id, requests.and_then(|requests| requests.verdict))?,
         request_id: requests.map(|requests| requests.latest.id(state.name)),
     }))
 }
 
 pub(crate) fn request(state: &LocalState<'_>, request: &Request) -> Result<v1::ValidationRequest, LedgerError> {
-    let queue = state.name;
-    let recorded = state.results_of(request)?;
-    Ok(v1::ValidationRequest {
+    Ok(request_with(state.name, request, state.results_of(request)?.as_ref()))
+}
+
+pub(crate) fn request_with(queue: &QueueName, request: &Request, recorded: Option<&Results>) -> v1::ValidationRequest {
+    v1::ValidationRequest {
         id: request.number.id(queue),
         number: request.number.number(),
         commit: request.commit.to_string(),
@@ -82,13 +84,13 @@ pub(crate) fn request(state: &LocalState<'_>, request: &Request) -> Result<v1::V
         strategy: request.strategy().map(str::to_owned),
         base: text(request.base.as_ref()),
         outcome_reason: request.outcome_reason().map(str::to_owned),
-        degree: request.verdict().map(|verdict| verdict.degree(recorded.as_ref())),
+        degree: request.verdict().map(|verdict| verdict.degree(recorded)),
         flaky: request.is_flaky(),
         superseded_by: request.superseded_by.map(|newer| newer.id(queue)),
         retry_at: request.retry_at.map(UnixNanos::to_text),
         attempts: (1..).zip(&request.attempts).map(|(number, one)| attempt(number, one)).collect(),
-        results: recorded.as_ref().map(results),
-    })
+        results: recorded.map(results),
+    }
 }
 
 pub(crate) fn results(Results { listed, broken, base, error, .. }: &Results) -> v1::ResultsSummary {

@@ -279,6 +279,11 @@ pub(super) fn projects(tenant: &TenantId, queue: &QueueName) -> Vec<u8> {
     key(tenant, &[&[PROJECT], queue.as_str().as_bytes(), &[0]])
 }
 
+/// The prefix of the results of all builds of a queue.
+pub(super) fn results(tenant: &TenantId, queue: &QueueName) -> Vec<u8> {
+    key(tenant, &[&[RESULTS], queue.as_str().as_bytes(), &[0]])
+}
+
 /// The prefix of the commits of a branch whose ids begin with these digits.
 pub(super) fn locations(tenant: &TenantId, queue: &QueueName, digits: &str) -> Vec<u8> {
     key(tenant, &[&[LOCATION], queue.as_str().as_bytes(), &[0], digits.as_bytes()])

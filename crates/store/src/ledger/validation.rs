@@ -84,6 +84,12 @@ impl Ledger {
         })
     }
 
+    /// Whether any build of a queue has had results, readable or not. A list asks once, and so saves a lookup for each request.
+    pub fn has_results(&self, tenant: &TenantId, queue: &QueueName) -> Result<bool, LedgerError> {
+        let first = self.queue_rows(tenant, KeyRange::prefix(&layout::results(tenant, queue))).next();
+        Ok(first.transpose()?.is_some())
+    }
+
     fn queue_rows(&self, tenant: &TenantId, range: KeyRange) -> impl Iterator<Item = Result<QueueRow, LedgerError>> {
         let pick = |row| if let Row::Validation(_, row) = row { Some(row) } else { None };
         self.scan_rows(tenant, (range, Direction::Forward), pick)

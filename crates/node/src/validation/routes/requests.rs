@@ -38,8 +38,12 @@ pub(super) async fn list_requests(
     let found = reading.ledger.ledger().requests_before(&reading.tenant, name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     let next = (found.len() > limit).then(|| page::encode(List::Requests, &found[limit - 1].number.to_string()));
-    let items =
-        queue.read(|state| found.iter().take(limit).map(|request| views::request(state, request)).collect()).await?;
+    let shown = || found.iter().take(limit);
+    let items = if reading.ledger.ledger().has_results(&reading.tenant, name)? {
+        queue.read(|state| shown().map(|request| views::request(state, request)).collect()).await?
+    } else {
+        shown().map(|request| views::request_with(name, request, None)).collect()
+    };
     reading.tagged(&v1::ValidationRequestPage { items, next })
 }
 

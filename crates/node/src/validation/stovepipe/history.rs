@@ -2,7 +2,7 @@
 //!
 //! The events are derived from the request and its attempts. They are only ever appended, so the position of an event serves as its id.
 
-use plimsoll_domain::ledger::validation::{CommitId, Request, RequestState};
+use plimsoll_domain::ledger::validation::{CommitId, QueueName, Request, RequestState, Results};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 
@@ -40,25 +40,26 @@ pub(super) fn history(
     spelling: Spelling<'_>,
 ) -> Result<RequestHistory, LedgerError> {
     let request_id = request.number.id(state.name);
-    let mut events = events(state, request)?;
+    let results = state.results_of(request)?;
+    let mut events = events(request, results.as_ref());
     for (position, event) in (1..).zip(&mut events) {
         // The padding makes ids sort as texts.
         event.event_id = format!("{request_id}/{position:03}");
     }
-    let summary = summary(state, request, spelling)?;
+    let summary = summary(state.name, request, results.as_ref(), spelling);
     Ok(RequestHistory { request_id: summary.request_id.clone(), events, request_summary: Some(summary) })
 }
 
 pub(super) fn summary(
-    state: &LocalState<'_>,
+    queue: &QueueName,
     request: &Request,
+    results: Option<&Results>,
     spelling: Spelling<'_>,
-) -> Result<RequestSummary, LedgerError> {
-    let (listed, broken) =
-        state.results_of(request)?.map_or((0, 0), |results| (results.listed.count(), results.broken));
-    Ok(RequestSummary {
-        request_id: spelling.request(state.name, request.number),
-        queue: state.name.to_string(),
+) -> RequestSummary {
+    let (listed, broken) = results.map_or((0, 0), |results| (results.listed.count(), results.broken));
+    RequestSummary {
+        request_id: spelling.request(queue, request.number),
+        queue: queue.to_string(),
         change_uri: spelling.commit(&request.commit),
         base_uri: request.base.as_ref().map(|base| spelling.commit(base)).unwrap_or_default(),
         request_state: state_name(request.state).to_owned(),
@@ -67,7 +68,7 @@ pub(super) fn summary(
         outcome_reason: request.outcome_reason().unwrap_or_default().to_owned(),
         project_count: listed.cast_signed(),
         broken_project_count: broken.cast_signed(),
-    })
+    }
 }
 
 /// Unix time in milliseconds.
@@ -75,7 +76,7 @@ pub(super) const fn millis(time: UnixNanos) -> i64 {
     (time.get() / 1_000_000).cast_signed()
 }
 
-fn events(state: &LocalState<'_>, request: &Request) -> Result<Vec<HistoryEvent>, LedgerError> {
+fn events(request: &Request, results: Option<&Results>) -> Vec<HistoryEvent> {
     let mut events = vec![state_change(request.accepted_at, RequestState::Accepted)];
     events.extend(request.admitted_at.map(|at| state_change(at, RequestState::Processing)));
     for attempt in &request.attempts {
@@ -92,10 +93,9 @@ fn events(state: &LocalState<'_>, request: &Request) -> Result<Vec<HistoryEvent>
             ..state_change(request.state_since, request.state)
         });
     }
-    let results = state.results_of(request)?;
     if let Some(verdict) = request.verdict() {
         // Late results must not change an event that a client has seen.
-        let at_the_time = results.as_ref().filter(|results| results.recorded_at <= request.state_since);
+        let at_the_time = results.filter(|results| results.recorded_at <= request.state_since);
         let fact = proto::HistoryValidationFactData { fact_degree: verdict.degree(at_the_time) };
         events.push(event(verdict.at, "validation_fact_recorded", Payload::ValidationFactRecorded(fact)));
     }
@@ -107,7 +107,7 @@ fn events(state: &LocalState<'_>, request: &Request) -> Result<Vec<HistoryEvent>
         let at = results.recorded_at.max(request.state_since);
         events.push(event(at, "project_facts_recorded", Payload::ProjectFactsRecorded(facts)));
     }
-    Ok(events)
+    events
 }
 
 fn state_change(at: UnixNanos, state: RequestState) -> HistoryEvent {

@@ -62,6 +62,7 @@ impl<'a> Listing<'a> {
         };
         let mut page = ListResponse::default();
         let mut last = end;
+        let has_results = ledger.has_results(&self.queue.tenant, state.name)?;
         for request in ledger.requests_before(&self.queue.tenant, state.name, end) {
             let request = request?;
             if millis(request.accepted_at) < self.accepted_ms.start {
@@ -71,7 +72,8 @@ impl<'a> Listing<'a> {
                 page.next_page_token = self.token(last);
                 break;
             }
-            page.requests.push(summary(state, &request, Spelling::default())?);
+            let results = if has_results { state.results_of(&request)? } else { None };
+            page.requests.push(summary(state.name, &request, results.as_ref(), Spelling::default()));
             last = request.number;
         }
         Ok(Some(page))

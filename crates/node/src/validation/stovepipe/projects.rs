@@ -32,8 +32,9 @@ impl ProjectQuery {
         let checksum = self.checksum(queue, request);
         let selection = self.selection(&checksum)?;
         let response = queue.read_with_index(|state, index| {
-            let summary = summary(state, request, spelling)?;
-            let results = state.results_of(request)?.filter(|results| results.error.is_none());
+            let results = state.results_of(request)?;
+            let summary = summary(state.name, request, results.as_ref(), spelling);
+            let results = results.filter(|results| results.error.is_none());
             let (projects, last) = selection.page(queue, state, index, request)?;
             Ok(GetProjectStatusByIdResponse {
                 request_id: summary.request_id,

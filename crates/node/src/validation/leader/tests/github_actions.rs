@@ -275,10 +275,10 @@ async fn polling_an_unchanged_run_is_free() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_results_a_green_run_takes_five_requests_and_a_red_one_six() {
+async fn a_queue_without_results_looks_for_them_only_in_full_builds_and_red_runs() {
     let green: Script<'_> = &[(0, "in_progress"), (4, "completed:success")];
     let setup = Setup::new(&[green, green, RED]).await;
-    setup.cost_of(&[Succeeded]).await;
+    assert_eq!(setup.cost_of(&[Succeeded]).await, 6, "the first build is a full one");
     assert_eq!(setup.cost_of(&[Succeeded]).await, 5, "the dispatch, two states, the jobs and the log");
     assert_eq!(setup.cost_of(&[Failed; 2]).await, 2 * 6, "the same, and the artifacts");
     assert!(setup.node.queue.project_index.lock().await.queue().line.is_none(), "no index of projects is built");

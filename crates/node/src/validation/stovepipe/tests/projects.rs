@@ -99,3 +99,25 @@ async fn late_results_add_an_event_to_the_history_and_change_none() {
     assert_eq!(added, Some(history_event::Occurrence::Event("project_facts_recorded".to_owned())));
     assert_eq!(after, before);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_warning_doubts_the_name_of_a_project_only_if_the_queue_has_others() {
+    let (fixture, _) = with_results().await;
+    for (queue, advice) in [("reported", "check its name"), (QUEUE, "the queue has no projects yet")] {
+        let response = fixture.http(&format!("GET /validation/queues/{queue}?project=x"), "").await;
+        assert!(response.contains(advice), "{response}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lists_show_results_also_if_the_only_file_cannot_be_read() {
+    let (fixture, _) = with_results().await;
+    let call = ListRequest { queue: "reported".to_owned(), ..Default::default() };
+    assert_eq!(outcome(fixture.client("reader").await.list(call).await).unwrap().requests[0].project_count, 4);
+    assert!(fixture.http("GET /validation/queues/reported/commits", "").await.contains(r#""degree":0.25"#));
+
+    let fixture = Fixture::start().await;
+    let report = json!({"commit": fixture.push("A").await.as_str(), "colour": "red", "results": {"text": "{"}});
+    fixture.http("POST /validation/queues/reported/requests", &report.to_string()).await;
+    assert!(fixture.http("GET /validation/queues/reported/requests", "").await.contains("cut off"));
+}
