@@ -317,7 +317,7 @@ impl ConsensusTasks {
     pub async fn stop(mut self) {
         self.tasks.shutdown().await;
         let shared = &self.consensus.shared;
-        drop(timeout(shared.timing().heartbeat * 20, shared.seat.vacate()).await);
+        drop(timeout(shared.timing().heartbeat * 20, shared.seat.close()).await);
     }
 
     /// Waits until a task panics. The node has to stop then: openraft keeps running, and would prevent the election of another leader.

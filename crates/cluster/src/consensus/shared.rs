@@ -150,6 +150,7 @@ impl Shared {
 pub(super) struct CurrentSeat {
     seat: watch::Sender<Option<Arc<Seat>>>,
     changing: AsyncMutex<()>,
+    is_closed: AtomicBool,
 }
 
 impl CurrentSeat {
@@ -171,6 +172,16 @@ impl CurrentSeat {
     pub(super) fn set(&self, seat: Seat) {
         let previous = self.seat.send_replace(Some(Arc::new(seat)));
         assert_eq!(previous.map(|previous| previous.id), None, "a node has one seat at a time");
+    }
+
+    /// Vacates the seat because the node stops. It takes the same seat again at its next start.
+    pub(super) async fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        self.vacate().await;
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::SeqCst)
     }
 
     /// Shuts the Raft server down, which waits for its RPCs in flight.

@@ -62,3 +62,15 @@ async fn a_panicking_task_ends_consensus_on_its_node_and_another_node_takes_over
     others[0].put("spec", "text").await.unwrap();
     agree(&others).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_that_is_polled_while_it_stops_stays_a_voter() {
+    let net = Net::default();
+    let mut nodes = net.three().await;
+    let follower = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());
+    follower.tasks.stop().await;
+    sleep(Duration::from_secs(10)).await;
+    for node in &nodes {
+        assert_eq!(node.consensus.status().unwrap().voters.len(), 3);
+    }
+}
