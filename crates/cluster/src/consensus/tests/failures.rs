@@ -1,6 +1,8 @@
 //! Parts of a node that fail while the rest goes on.
 
+use plimsoll_domain::id::LedgerId;
 use plimsoll_store::engine::{Batch, Direction, Engine as _, KeyRange, Table};
+use plimsoll_wire::peer::ledger::Answer;
 
 use super::*;
 
@@ -73,4 +75,13 @@ async fn a_voter_that_is_polled_while_it_stops_stays_a_voter() {
     for node in &nodes {
         assert_eq!(node.consensus.status().unwrap().voters.len(), 3);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_stops_does_not_agree_to_a_second_ledger() {
+    let node = Net::default().start(1, Memory::new(), true).await;
+    node.put("spec", "text").await.unwrap();
+    node.tasks.stop().await;
+    let answer = node.consensus.answer(NodeId::new(2), Question::Accept(LedgerId::new(7))).await.unwrap();
+    assert_eq!(answer, Answer::No);
 }
