@@ -24,17 +24,23 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     form(&cluster);
     let (written, pushes, history) = (Written::at_intervals(PAUSE), Pushes::default(), History::default());
     let serves = |load: &Load<'_>| {
-        all_vote(&cluster);
         written.more(50);
         load.more(cluster.running().collect::<Vec<_>>(), 100);
     };
     let upgrade = |load: &Load<'_>| {
         for (number, is_rollback) in [(1, false), (2, false), (1, true), (3, false), (1, false)] {
+            all_vote(&cluster);
             serves(load);
             cluster.stop(number);
+            // `57c3043` can lose its vote while it stops, and gets it back at its next start.
+            let has_stopped_todays = is_rollback || old == binary();
+            if has_stopped_todays {
+                all_vote(&cluster);
+            }
             serves(load);
             if is_rollback { start_old(number) } else { cluster.start(number) }
         }
+        all_vote(&cluster);
         serves(load);
     };
     let with_posts = || under_load(&cluster, &history, "load", upgrade);
