@@ -30,8 +30,8 @@ const PERMITS_FOR_ENTRIES: u32 = 128;
 pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -> Result<Answer, AnswerError> {
     let (seat, replica) = (shared.seat.get(), shared.ledger());
     Ok(match (question, seat.as_ref()) {
-        // A stopping node still has its seat on disk. It must not pass for one that has lost its disk, or is free for a new ledger.
-        (Question::Standing | Question::Accept(_), None) if shared.seat.is_closed() => Answer::No,
+        // The leader would take a status without a seat for a lost disk, and remove this voter.
+        (Question::Standing, None) if shared.seat.is_closed() => Answer::No,
         (Question::Standing, _) => status(shared, seat.as_deref()),
         (Question::Accept(ledger), _) if bootstrap::try_promise(shared, ledger) => Answer::Yes,
         (Question::Join { ledger, seat: joining }, Some(seat)) if ledger == seat.id.ledger => {

@@ -250,11 +250,12 @@ impl Formation {
         *self.proposed.get_or_init(|| LedgerId::new(random.draw()))
     }
 
-    /// Promises to agree to no other ledger for `duration`. Fails if this node has a seat, or is bound to another ledger.
+    /// Promises to agree to no other ledger for `duration`. Fails if this node has a seat, is stopping, or is bound to another ledger.
     pub(super) fn try_promise(&self, ledger: LedgerId, duration: Duration, seat: &CurrentSeat) -> bool {
         let mut promise = lock(&self.promise);
-        let is_free =
-            promise.is_none_or(|(other, until)| other == ledger || until <= Instant::now()) && seat.get().is_none();
+        // A stopping node keeps its seat on disk. The order matters: `close` sets the flag before it vacates the seat.
+        let may_have_seat = seat.get().is_some() || seat.is_closed();
+        let is_free = !may_have_seat && promise.is_none_or(|(other, until)| other == ledger || until <= Instant::now());
         if is_free {
             *promise = Some((ledger, Instant::now() + duration));
         }
