@@ -32,12 +32,12 @@ fn replacing_the_program_node_by_node_loses_nothing() {
             all_vote(&cluster);
             serves(load);
             cluster.stop(number);
-            // `57c3043` can lose its vote while it stops, and gets it back at its next start.
+            serves(load);
+            // `57c3043` can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
             let has_stopped_todays = is_rollback || old == binary();
             if has_stopped_todays {
                 all_vote(&cluster);
             }
-            serves(load);
             if is_rollback { start_old(number) } else { cluster.start(number) }
         }
         all_vote(&cluster);
