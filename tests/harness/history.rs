@@ -1,7 +1,7 @@
 //! What clients saw of a cluster, and whether what its nodes hold in the end can be true of it.
 //!
 //! Every request is recorded with what came of it. A request without an answer has an unknown outcome and keeps it: it may
-//! have taken effect, or may still. What is judged holds for copies that have come to rest, on hosts with one clock.
+//! have taken effect, or may still. What is judged holds for copies that have come to rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -107,6 +107,7 @@ pub struct History {
     steps: AtomicU64,
     records: Mutex<Vec<Record>>,
     tombstones: AtomicU64,
+    has_wrong_clocks: bool,
 }
 
 /// What a node holds in the end.
@@ -131,6 +132,13 @@ pub struct Artifact {
 }
 
 impl History {
+    /// For a run in which clocks jump. Until its node is fenced, a post with a wrong stamp can beat a later one or lose to an earlier
+    /// one. So only the stamps say which has to win.
+    #[must_use]
+    pub fn with_wrong_clocks() -> Self {
+        Self { has_wrong_clocks: true, ..Self::default() }
+    }
+
     /// Posts a transition, and records what comes of it.
     ///
     /// # Panics
@@ -178,7 +186,8 @@ impl History {
             if (&copy.digest, copy.facts) != (&copies[0].digest, copies[0].facts) {
                 found.push(format!("{} and {} hold different facts", copies[0].node, copy.node));
             }
-            found.extend(Judged::new(&records, copy).violations(self.tombstones.load(Ordering::SeqCst)));
+            let judged = Judged::new(&records, copy, self.has_wrong_clocks);
+            found.extend(judged.violations(self.tombstones.load(Ordering::SeqCst)));
         }
         found
     }
@@ -257,17 +266,18 @@ struct Judged<'a> {
     copy: &'a Copy,
     /// By artifact and transition.
     posted: BTreeMap<&'a str, BTreeMap<&'a str, Posted<'a>>>,
+    has_wrong_clocks: bool,
     found: Vec<String>,
 }
 
 impl<'a> Judged<'a> {
-    fn new(records: &'a [Record], copy: &'a Copy) -> Self {
+    fn new(records: &'a [Record], copy: &'a Copy, has_wrong_clocks: bool) -> Self {
         let mut posted: BTreeMap<_, BTreeMap<_, Posted<'_>>> = BTreeMap::new();
         for record in records {
             let of_artifact = posted.entry(record.text("artifact_id")).or_default();
             of_artifact.entry(record.text("transition_id")).or_default().records.push(record);
         }
-        Self { copy, posted, found: Vec::new() }
+        Self { copy, posted, has_wrong_clocks, found: Vec::new() }
     }
 
     fn find(&mut self, what: &str) {
@@ -319,7 +329,7 @@ impl<'a> Judged<'a> {
         }
     }
 
-    /// The projection is that of the transition with the greatest stamp, and no acknowledged one was posted later.
+    /// The projection is that of the transition with the greatest stamp. With right clocks, no acknowledged one was posted later.
     fn winner(&mut self, artifact: &str, posted: &BTreeMap<&str, Posted<'_>>, held: &Artifact) {
         let last = held.transitions.iter().max_by_key(|transition| transition["stamp"].as_str());
         let Some(last) = last else { return };
@@ -331,7 +341,7 @@ impl<'a> Judged<'a> {
         let shown = held.projection["transition_id"].as_str().unwrap_or_default();
         let Some(winner) = posted.get(shown) else { return };
         for (later, posted) in posted {
-            if posted.is_acknowledged() && posted.begun() > winner.stood() {
+            if !self.has_wrong_clocks && posted.is_acknowledged() && posted.begun() > winner.stood() {
                 self.find(&format!("{artifact} shows {shown}, a zombie: {later} was posted after that stood"));
             }
         }

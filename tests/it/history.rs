@@ -20,7 +20,10 @@ fn refused(status: u16, problem: &str) -> Outcome {
 
 /// Requests one after the other: the transitions of one artifact, by number, and what came of each.
 fn history(requests: Vec<(Value, Outcome)>) -> History {
-    let history = History::default();
+    recorded(History::default(), requests)
+}
+
+fn recorded(history: History, requests: Vec<(Value, Outcome)>) -> History {
     for (step, (transition, outcome)) in (0..).zip(requests) {
         history.record(Record { transition, outcome, begun: 2 * step, ended: 2 * step + 1 });
     }
@@ -96,6 +99,16 @@ fn a_superseded_status_that_wins_is_detected() {
     let violations = two().violations(&[stale]);
     assert!(violations.iter().any(|violation| violation.contains("it shows \"s-1\"")), "{violations:?}");
     assert!(violations.iter().any(|violation| violation.contains("a zombie")), "{violations:?}");
+}
+
+#[test]
+fn with_wrong_clocks_the_greatest_stamp_wins_even_over_a_later_post() {
+    let history = recorded(History::with_wrong_clocks(), vec![(posted(1), accepted(3)), (posted(2), accepted(2))]);
+    let mut held = copy(&[(1, 3), (2, 2)]);
+    assert_eq!(history.violations(&[held.clone()]), Vec::<String>::new());
+    let projection = &mut held.artifacts.get_mut("a").unwrap().projection;
+    (projection["status"], projection["transition_id"]) = (json!("s-2"), json!("t-2"));
+    only(&history, held, "it shows \"s-2\"");
 }
 
 #[test]

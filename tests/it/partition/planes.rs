@@ -150,7 +150,8 @@ fn both_planes_keep_working_under_rolling_faults() {
     cluster.start_all();
     form(&cluster);
 
-    let (written, pushes, history) = (Written::at_intervals(paced(PAUSE)), Pushes::default(), History::default());
+    let (written, pushes) = (Written::at_intervals(paced(PAUSE)), Pushes::default());
+    let history = History::with_wrong_clocks();
     let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
     let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
     let with_posts = || under_load(&cluster, &history, "load", strike);
