@@ -7,6 +7,7 @@ mod environments;
 mod grpc;
 mod ledger;
 mod packages;
+mod places;
 mod reports;
 mod validation;
 
@@ -54,7 +55,7 @@ fn unhex(text: &str) -> Vec<u8> {
     (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
 }
 
-/// The records of version 1 are read for ever, those of version 2 are what is written.
+/// The records of version 1 are read for ever, and later versions are written where they are needed.
 fn expect_record<Value: PartialEq + std::fmt::Debug>(
     name: &str,
     value: &Value,
@@ -108,7 +109,7 @@ fn golden_facts() {
     let tombstone = Body::Tombstone(ArtifactId::parse("spec-login-flow").unwrap());
     for (name, body) in [("transition", Body::Transition(transition)), ("tombstone", tombstone)] {
         let tenant = TenantId::parse("acme").unwrap();
-        let fact = Fact { body, first: stamp(1), last: stamp(2) };
+        let fact = Fact { last: stamp(2), ..Fact::new(body, stamp(1)) };
         let stored = v1::StoredFact { tenant, fact };
         let bytes = v1::encode_fact(&stored.tenant, &stored.fact);
         expect_record(name, &stored, &bytes, |bytes| v1::decode_fact(bytes).unwrap());
@@ -118,7 +119,7 @@ fn golden_facts() {
 #[test]
 fn golden_heads_and_refs() {
     let winner = Winner {
-        stamp: stamp(1),
+        place: stamp(1).into(),
         transition: TransitionId::parse("t-1").unwrap(),
         status: Status::parse("in_review").unwrap(),
     };
@@ -146,7 +147,7 @@ fn golden_heads_places_and_packs() {
     assert_eq!(old.refs, v2::StoredRefs::Apart);
     let place = v2::FactLocation { sequence: 70_000, offset: 3 };
     expect_record("place", &place, &v2::encode_location(place), |bytes| v2::decode_location(bytes).unwrap());
-    let history = v2::StoredHistory { apart: Some(stamp(0)), recent: vec![(stamp(1), place)] };
+    let history = v2::StoredHistory { apart: Some(stamp(0).into()), recent: vec![(stamp(1).into(), place)] };
     let key = |key: &str| RefKey { target_repo: "acme/api".into(), idempotency_key: key.into() };
     let resolved = RefState::Resolved { resolution: resolution(), stamp: stamp(1) };
     let here = v2::StoredRefs::Here(vec![(key("k-0"), resolved), (key("k-1"), RefState::Pending)]);
@@ -239,7 +240,7 @@ fn records() -> Vec<Vec<u8>> {
 fn transition() -> Fact {
     let refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k-1".into(), resolution: None }];
     let transition = Transition::parse("spec-login-flow".into(), "t-1".into(), "in_review".into(), refs).unwrap();
-    Fact { body: Body::Transition(transition), first: stamp(1), last: stamp(2) }
+    Fact { last: stamp(2), ..Fact::new(Body::Transition(transition), stamp(1)) }
 }
 
 #[test]

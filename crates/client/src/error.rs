@@ -227,6 +227,7 @@ fn problem_outcome(problem: &Problem) -> Outcome {
             Kind::NotReady
             | Kind::MigrationPending
             | Kind::ClockFenced
+            | Kind::AheadOfClock
             | Kind::UnverifiableRef
             | Kind::Overloaded
             | Kind::NotYetReplicated

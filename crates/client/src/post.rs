@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 use http::StatusCode;
 use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
-use plimsoll_wire::http::v1::{Accepted, PostTransition};
+use plimsoll_wire::http::v1::{Accepted, NewTransition, PostTransition};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ pub struct PostOptions {
 pub enum Posted {
     /// It was accepted now: 201.
     Accepted(Accepted),
-    /// It was accepted before, perhaps by an attempt whose response was lost, and nothing has changed: 200.
+    /// It was accepted before, perhaps by an attempt whose response was lost: 200. Only an earlier `occurred_at` changes anything.
     Repeated(Accepted),
 }
 
@@ -69,13 +69,13 @@ impl Client {
     ///
     /// If a client with several nodes has posted to the artifact before, and you give no `committed_version`, it adds
     /// the latest version that it received: so a later post gets a later time, even on a node whose clock is behind. If
-    /// that clock is too far behind (`max_drift`), the node rejects the transition: 422 with the field
-    /// `committed_version`.
+    /// that clock is too far behind (`max_drift`), the node answers `ahead-of-clock`, which is retried, or
+    /// beyond a minute 422 with the field `committed_version`.
     ///
     /// # Errors
     /// The transition was rejected, or the retries are exhausted. [`Error::outcome`] says what is known about the
     /// effect.
-    pub async fn post_transition(&self, transition: &PostTransition, options: &PostOptions) -> Result<Posted, Error> {
+    pub async fn post(&self, transition: &NewTransition, options: &PostOptions) -> Result<Posted, Error> {
         let mut call = Call::post_json(PATH, &self.after_own_writes(transition), Repeat::Idempotent);
         if let Some(ack) = options.ack {
             call.headers.insert(HeaderName::from_static("plimsoll-ack"), ack.get().into());
@@ -104,12 +104,21 @@ impl Client {
         }
     }
 
-    fn after_own_writes<'a>(&self, transition: &'a PostTransition) -> Cow<'a, PostTransition> {
+    /// Like [`Client::post`], for a transition with a status and without a time.
+    ///
+    /// # Errors
+    /// As [`Client::post`].
+    pub async fn post_transition(&self, transition: &PostTransition, options: &PostOptions) -> Result<Posted, Error> {
+        self.post(&transition.clone().into(), options).await
+    }
+
+    fn after_own_writes<'a>(&self, transition: &'a NewTransition) -> Cow<'a, NewTransition> {
         let is_silent = self.shared().pool.len() > 1 && transition.committed_version.is_none();
         match self.last_written(&transition.artifact_id).filter(|_| is_silent) {
             Some(written) => {
-                let committed_version = Some(written.committed_version);
-                Cow::Owned(PostTransition { committed_version, ..transition.clone() })
+                let mut transition = transition.clone();
+                transition.committed_version = Some(written.committed_version);
+                Cow::Owned(transition)
             }
             None => Cow::Borrowed(transition),
         }

@@ -7,7 +7,7 @@ use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{Method, StatusCode};
 use plimsoll_wire::http::v1::{
     Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, ProjectionPage,
-    Readiness,
+    Readiness, RetirementPage,
 };
 use plimsoll_wire::problem::Kind;
 
@@ -100,7 +100,7 @@ impl Client {
         self.call_json(&call).await
     }
 
-    /// A page of an artifact's transitions, newest first.
+    /// A page of an artifact's transitions, the one that happened last first.
     ///
     /// # Errors
     /// As of [`Client::projection`].
@@ -108,6 +108,40 @@ impl Client {
         let mut path = "/transitions".to_owned();
         query.push_to(&mut path);
         self.about(artifact_id, &path).await
+    }
+
+    /// Like [`Client::history`], also for a retired artifact: the page then has its `retirement`, and the transitions that
+    /// are not purged yet.
+    ///
+    /// # Errors
+    /// As of [`Client::projection`].
+    pub async fn history_even_if_retired(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
+        let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
+        path.push_str("/transitions");
+        push_query(&mut path, "retired", "true");
+        query.push_to(&mut path);
+        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
+    }
+
+    /// A page of the retired artifacts, by id. `since`, in RFC 3339, leaves out earlier retirements, and `author` those
+    /// by other API tokens.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn retirements(
+        &self,
+        since: Option<&str>,
+        author: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<RetirementPage, Error> {
+        let mut path = "/retirements".to_owned();
+        for (name, value) in [("since", since), ("author", author)] {
+            if let Some(value) = value {
+                push_query(&mut path, name, value);
+            }
+        }
+        query.push_to(&mut path);
+        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
 
     /// Explains the status and refs of an artifact on the responding node, and shows the members that have another

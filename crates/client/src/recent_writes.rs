@@ -108,7 +108,7 @@ mod tests {
     fn answer(artifact_id: &str, transition_id: &str, committed_version: &str) -> Accepted {
         let [artifact_id, transition_id, committed_version] =
             [artifact_id, transition_id, committed_version].map(str::to_owned);
-        Accepted { artifact_id, transition_id, committed_version, updated_at: String::new() }
+        Accepted { artifact_id, transition_id, committed_version, updated_at: String::new(), superseded: false }
     }
 
     fn check(recent_writes: &RecentWrites, artifact_id: &str, expected: Option<(&str, &str)>) {

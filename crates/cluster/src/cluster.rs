@@ -8,12 +8,12 @@ use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{FactKey, RefKey};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::blobs::Blobs;
-use plimsoll_store::error::WriteError;
+use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
-use plimsoll_wire::peer::v1::decode_kept;
+use plimsoll_wire::peer::v1::{RosterEntry, decode_kept};
 
 use crate::blobs::BlobStore;
 use crate::consensus::{self, Consensus, ConsensusOptions, ConsensusTasks};
@@ -23,9 +23,9 @@ use crate::members::ledger_links::LedgerLinks;
 use crate::members::roster_sync::ROSTER_NOTE;
 use crate::net::security::{Network, Security};
 use crate::projection::acknowledging::{self, Awaiting};
-use crate::projection::horizon;
 use crate::projection::read_repair::{self, Asked};
 use crate::projection::tokens_elsewhere::{self, TokenThere};
+use crate::projection::{earlier_releases, horizon};
 use crate::start;
 
 pub use crate::error::ClusterError;
@@ -90,9 +90,26 @@ impl Cluster {
     /// # Errors
     /// The stored roster cannot be read.
     pub fn has_members(projections: &Projections) -> Result<bool, ClusterError> {
+        Self::has_stored_member(projections, |entry| !entry.gone)
+    }
+
+    /// Like [`Cluster::has_earlier_release`], by the roster that a store had when its node last ran in the cluster.
+    ///
+    /// # Errors
+    /// The stored roster cannot be read.
+    pub fn had_earlier_release(projections: &Projections) -> Result<bool, ClusterError> {
+        Self::has_stored_member(projections, earlier_releases::is_earlier)
+    }
+
+    fn has_stored_member(projections: &Projections, wanted: fn(&RosterEntry) -> bool) -> Result<bool, ClusterError> {
         let Some(note) = projections.note(ROSTER_NOTE)? else { return Ok(false) };
         let kept = decode_kept(Frames::only(&note)?)?;
-        Ok(!kept.has_left && kept.roster.iter().any(|entry| !entry.gone))
+        Ok(!kept.has_left && kept.roster.iter().any(wanted))
+    }
+
+    /// Whether a member has a release without `occurred_at`, callbacks and authors.
+    pub fn has_earlier_release(&self) -> bool {
+        earlier_releases::has_any(&self.context)
     }
 
     /// Starts or ends a test partition between this node and all its peers.
@@ -113,7 +130,12 @@ impl Cluster {
     }
 
     /// Waits until `members` disks, including this node's, have each of these facts. Returns how many have each in time.
-    pub async fn replicated_facts(&self, keys: &[FactKey], members: u32, time_max: Duration) -> Vec<u32> {
+    pub async fn replicated_facts(
+        &self,
+        keys: &[FactKey],
+        members: u32,
+        time_max: Duration,
+    ) -> Result<Vec<u32>, ReadError> {
         acknowledging::replicated_facts(&self.context, keys, members, time_max).await
     }
 

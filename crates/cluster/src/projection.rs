@@ -6,6 +6,7 @@
 pub mod acknowledging;
 pub(crate) mod anti_entropy;
 pub(crate) mod data_of_departed;
+pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;
 pub(crate) mod feed_in;
 pub(crate) mod feed_out;

@@ -15,9 +15,9 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use plimsoll_domain::id::{ClusterId, NodeId};
 use plimsoll_store::error::ReadError;
 use plimsoll_wire::peer::v1::{
-    Hello, HelloRefusal, Welcome, decode_ask_held, decode_ask_refs, decode_ask_token, decode_datagrams,
-    decode_fingerprint, decode_follow, decode_hello, decode_question, decode_roster, encode_datagrams, encode_held,
-    encode_no_promise, encode_roster, encode_token, encode_welcome,
+    Hello, HelloRefusal, Welcome, decode_ask_covered, decode_ask_held, decode_ask_refs, decode_ask_token,
+    decode_datagrams, decode_fingerprint, decode_follow, decode_hello, decode_question, decode_roster,
+    encode_datagrams, encode_held, encode_no_promise, encode_roster, encode_token, encode_welcome,
 };
 use plimsoll_wire::peer::{self, FRAME_BYTES_MAX, FrameError, Frames, LENDS};
 use tokio::sync::{Semaphore, SetOnce, oneshot};
@@ -34,6 +34,7 @@ use crate::net::link::{
     Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
 };
 use crate::net::transport::{Listener, Stream, Tunnel};
+use crate::projection::earlier_releases::FactForm;
 use crate::projection::{anti_entropy, feed_out, horizon, read_repair};
 
 /// Connections at a time; more wait to be accepted.
@@ -189,6 +190,7 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("token", Some(_)) => token(&context, body).await,
         ("horizon", Some((peer, ..))) => horizon::answer(&context, *peer).await.map(whole).map_err(Refused::from),
         ("held", Some(_)) => held(&context, body).await,
+        ("covered", Some(_)) => covered(&context, body).await,
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),
         ("ledger", Some((peer, ..))) => ledger(&context, *peer, body).await,
         ("blob", Some(_)) => blob(&context, body).await,
@@ -230,9 +232,9 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
 async fn facts(context: Arc<Context>, question: &str, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
     match question {
         "feed" => follow(context, peer, body).await,
-        "refs" => refs(&context, body).await,
+        "refs" => refs(&context, peer, body).await,
         "fetch" => fetch(&context, peer, body).await,
-        _ => differ(&context, body).await,
+        _ => differ(&context, peer, body).await,
     }
 }
 
@@ -331,6 +333,12 @@ async fn held(context: &Context, body: Incoming) -> Result<Body, Refused> {
     Ok(whole(encode_held(&context.projections.held(&keys).await?)))
 }
 
+/// Answers which of some facts are stored here with their times and resolved refs.
+async fn covered(context: &Context, body: Incoming) -> Result<Body, Refused> {
+    let facts = decode_ask_covered(&frame_of(body).await?)?;
+    Ok(whole(encode_held(&context.projections.covered(&facts).await?)))
+}
+
 async fn roster(context: &Context, claim: Option<Claim>, body: Incoming) -> Result<Body, Refused> {
     if let Some(claim) = claim {
         context.identity.merge(claim);
@@ -340,9 +348,9 @@ async fn roster(context: &Context, claim: Option<Claim>, body: Incoming) -> Resu
     Ok(whole(encode_roster(&context.roster.entries())))
 }
 
-async fn refs(context: &Context, body: Incoming) -> Result<Body, Refused> {
+async fn refs(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
     let ask = decode_ask_refs(&frame_of(body).await?)?;
-    Ok(whole(read_repair::answer(context, ask).await?))
+    Ok(whole(read_repair::answer(context, ask, FactForm::for_peer(context, peer)).await?))
 }
 
 async fn token(context: &Context, body: Incoming) -> Result<Body, Refused> {
@@ -351,9 +359,9 @@ async fn token(context: &Context, body: Incoming) -> Result<Body, Refused> {
     Ok(whole(encode_token(cursor.as_ref().map(|cursor| &*cursor.text))))
 }
 
-async fn differ(context: &Context, body: Incoming) -> Result<Body, Refused> {
+async fn differ(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
     let question = decode_question(&frame_of(body).await?)?;
-    let answer = anti_entropy::answer(context, question).await?;
+    let answer = anti_entropy::answer(context, question, FactForm::for_peer(context, peer)).await?;
     answer.map(whole).ok_or(Refused::Status(StatusCode::SERVICE_UNAVAILABLE))
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use plimsoll_domain::id::{ArtifactId, ClusterName, NodeId, Region, TenantId};
+use plimsoll_domain::id::{ArtifactId, Author, ClusterName, NodeId, Region, TenantId};
 use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Submission};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::StoredIdentity;
@@ -211,14 +211,15 @@ impl Member {
         let draft = Draft {
             artifact_id: artifact.into(),
             transition_id: id.into(),
-            status: "draft".into(),
+            status: Some("draft".into()),
             produced_refs,
-            committed_version: None,
+            ..Draft::default()
         };
         let submission = Submission::parse(draft).unwrap();
         // It takes none before its clock is compared.
         until("the clocks are compared", || self.projections.fence() != Some(Fence::Uncompared)).await;
-        let post = Post { submission, expectation: Expectation::Any };
+        let author = (!self.cluster.has_earlier_release()).then(|| Author::parse("ci").unwrap());
+        let post = Post { submission, expectation: Expectation::Any, author };
         self.projections.submit(&tenant(), post).await
     }
 

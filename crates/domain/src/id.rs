@@ -88,6 +88,11 @@ text_newtype! {
 }
 
 text_newtype! {
+    /// The author of a transition or a retirement, such as the name of an API token: 1 to 256 bytes of UTF-8, no control characters.
+    Author, 256, check_plain
+}
+
+text_newtype! {
     /// An isolated namespace: 1 to 64 bytes of `a-z`, `0-9`, `-`, `_` and `.`.
     TenantId, 64, check_name
 }

@@ -118,6 +118,10 @@ bugs! {
     BacklogLosesTime = "backlog-loses-time",
     /// A project that the results of a red build leave out counts as green. Breaks *green*.
     LeftOutIsGreen = "left-out-is-green",
+    /// `occurred_at` is ignored: the transition that arrives last gives the status. Breaks *ordered*.
+    ArrivalWins = "arrival-wins",
+    /// A callback under the id of its transition makes that the latest one, and so brings its status back. Breaks *ordered*.
+    CallbackSetsStatus = "callback-sets-status",
 }
 
 impl fmt::Display for Bug {

@@ -3,12 +3,14 @@
 //! A client's [`Transition`] becomes a [`Fact`] when a node stamps it. Facts are joined and folded; the result, the
 //! [`Projection`], depends on the set of facts alone, not on the order or the number of their arrivals. The rules:
 //!
-//! 1. The facts of one transition id are one transition; its *effective* stamp is the smallest ([`Fact::join`]).
-//! 2. The transition with the greatest effective stamp gives the status.
+//! 1. The facts of one transition id are one transition. Its *effective* stamp is the smallest, and its [`Place`] the earliest: the
+//!    writer's `occurred_at`, or else that stamp ([`Fact::join`]).
+//! 2. The transition with the greatest place gives the status. A callback has no status, and takes no part.
 //! 3. Of one ref, `resolved` beats `pending`; of two resolved, the greater effective stamp wins ([`RefState`]).
-//! 4. A tombstone hides every transition with a smaller effective stamp, whenever either arrives.
+//! 4. A tombstone hides every transition with an earlier place, whenever either arrives.
 //! 5. The token carries the greatest stamp ever seen for the artifact, superseded retries included ([`Token`]).
-//! 6. Of two contents under one transition id, that of the smaller effective stamp stands ([`Fact::join`]).
+//! 6. Of two contents under one transition id, that of the smaller effective stamp stands. Contents that differ only in how far their
+//!    refs are resolved are no conflict: they merge ([`Transition::merge`]).
 
 mod explain;
 mod fact;
@@ -16,24 +18,28 @@ mod fingerprint;
 mod fold;
 mod judge;
 mod key;
+mod mentions;
+mod place;
 mod produced_refs;
 mod purging;
 pub mod reconcile;
+mod submission;
 mod token;
 mod transition;
 
 pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
-pub use fact::{Body, Fact, Joined};
+pub use fact::{Body, Fact, Joined, Provenance};
 pub use fingerprint::{FactHash, Fingerprint};
-pub use fold::{Merge, Merged, Projection, Winner};
+pub use fold::{History, Merge, Merged, Projection, Winner};
 pub use judge::{Expectation, Refusal, Verdict, judge};
 pub use key::FactKey;
+pub use mentions::Mentions;
+pub use place::Place;
 pub use produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
 pub use purging::{Horizon, purge_until};
+pub use submission::{Draft, Submission};
 pub use token::{NotAToken, Token};
-pub use transition::{
-    Draft, Invalid, PRODUCED_REFS_MAX, ProducedRef, REFS_TEXT_BYTES_MAX, RefDraft, Rule, Submission, Transition,
-};
+pub use transition::{Invalid, PRODUCED_REFS_MAX, ProducedRef, REFS_TEXT_BYTES_MAX, RefDraft, Rule, Transition};
 
 #[cfg(test)]
 mod laws;

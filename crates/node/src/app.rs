@@ -11,7 +11,7 @@ use http::request::Parts;
 use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::id::{Region, TenantId};
+use plimsoll_domain::id::{Author, Region, TenantId};
 use plimsoll_domain::ledger::Actor;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::{FreeBytes, WallClock};
@@ -62,6 +62,8 @@ pub(crate) struct Inner {
     pub(crate) blobs: Option<BlobStore>,
     /// Whether the data directory belongs to a cluster, but the node was started without `peer_listen`.
     pub(crate) lacks_peer_port: bool,
+    /// For such a node: whether a member had an earlier release when it last heard of them.
+    pub(crate) had_earlier_release: bool,
     /// How long a write waits for other members' disks.
     pub(crate) ack_timeout: Duration,
     /// Whether an admin may cut the node off from its peers, for a test.
@@ -175,15 +177,21 @@ impl App {
         Ok((tenant, actor))
     }
 
-    /// Like [`App::authorize`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
+    /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
     /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
-    pub(crate) fn authorize_write(&self, headers: &HeaderMap) -> Result<TenantId, ApiError> {
-        let tenant = self.authorize(headers, Scope::Write)?.tenant;
+    pub(crate) fn authorize_write(&self, headers: &HeaderMap) -> Result<(TenantId, Author), ApiError> {
+        let (tenant, actor) = self.identify(headers, Scope::Write)?;
         if self.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
             let detail = "the node is new, and has not reached the members of its cluster yet";
             return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
         }
-        Ok(tenant)
+        Ok((tenant, actor.into()))
+    }
+
+    /// The author to store with a write: none while a member has an earlier release, which could not read it.
+    pub(crate) fn storable(&self, author: &Author) -> Option<Author> {
+        let has_earlier_release = self.cluster.as_ref().map_or(self.had_earlier_release, Cluster::has_earlier_release);
+        (!has_earlier_release).then(|| author.clone())
     }
 }
 
@@ -233,6 +241,7 @@ mod fixture {
                 ledger: None,
                 blobs: None,
                 lacks_peer_port: false,
+                had_earlier_release: false,
                 ack_timeout: Duration::from_secs(1),
                 has_test_controls: false,
                 is_drill: false,

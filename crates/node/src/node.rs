@@ -71,6 +71,7 @@ impl Node {
         let together = join(&options, platform.peers, &projections, &platform.wall_clock, local_addr, &random);
         let (cluster, cluster_tasks) = together.await?.unzip();
         let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
+        let had_earlier_release = lacks_peer_port && Cluster::had_earlier_release(&projections)?;
         let alone = Peers::alone(identity.node, &options.region, &platform.wall_clock, lacks_peer_port);
         let peers = cluster.as_ref().map_or(alone, Peers::Members);
         let disk = (&platform.writing, Arc::clone(&platform.free_bytes));
@@ -89,6 +90,7 @@ impl Node {
             ledger,
             blobs: blobs.clone(),
             lacks_peer_port,
+            had_earlier_release,
             ack_timeout: options.ack_timeout,
             has_test_controls: options.has_test_controls,
             is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use plimsoll_domain::clock::DriftExceeded;
 use plimsoll_domain::projection::Refusal;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use thiserror::Error;
 
@@ -87,8 +88,13 @@ pub enum WriteError {
     /// A rule of the merge refuses it. Nothing was stored.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The token the emitter last saw, or the stamp of a replica's fact, lies in the future. Nothing was stored, no clock has
-    /// moved.
+    /// A time in a post lies in the future. Nothing was stored, no clock has moved.
+    #[error("{field} is {time}, and this node's clock shows {now}: it is {drift}")]
+    AheadOfClock { field: &'static str, time: UnixNanos, now: UnixNanos, drift: DriftExceeded },
+    /// A member with an earlier release would merge the post differently. Nothing was stored.
+    #[error("{feature} needs all members to be upgraded, and one of them has an earlier release")]
+    UpgradeNeeded { feature: &'static str },
+    /// The stamp of a replica's fact lies in the future. Nothing was stored, no clock has moved.
     #[error("the timestamp is {0}")]
     FromTheFuture(#[from] DriftExceeded),
     /// There is nothing to retire.

@@ -1,7 +1,10 @@
 //! The format number of a data directory.
 //!
-//! Format 4 is the first that was released, and the only one that this version opens. The released versions migrate formats 1 to 3
-//! without rewriting rows, so a directory of format 4 may hold heads, log rows and locations of record version 1: `wire` reads both.
+//! Format 4 is the first that was released. The released versions migrate formats 1 to 3 without rewriting rows, so a directory of format
+//! 4 may hold heads, log rows and locations of record version 1: `wire` reads both.
+//!
+//! Format 5 may also hold records of version 3. A directory gets that number with its first such fact, so that an earlier release refuses
+//! it as a whole from then on, and opens it until then.
 
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
@@ -11,8 +14,11 @@ use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::layout;
 
-/// The format this version writes.
-pub const CURRENT: u64 = 4;
+/// The oldest format that this version opens, and that of a new directory.
+pub const OLDEST: u64 = 4;
+
+/// The newest format that this version writes.
+pub const CURRENT: u64 = 5;
 
 /// The format of a data directory that this version can read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +34,7 @@ pub enum FormatError {
     Newer { found: u64 },
     /// It was written before the first release. Nothing was changed.
     #[error(
-        "the data directory has format {found}, and this version reads format {CURRENT}: run `plimsoll migrate` of \
+        "the data directory has format {found}, and this version reads formats from {OLDEST} on: run `plimsoll migrate` of \
          release b26285b on it, then start this version"
     )]
     Older { found: u64 },
@@ -58,11 +64,11 @@ impl Format {
 
     /// Whether a migration is needed before anything is written: never, as this version opens no older format.
     pub const fn is_old(self) -> bool {
-        self.0 < CURRENT
+        self.0 < OLDEST
     }
 }
 
-/// Reads the format and the identity of an engine; an empty one is labelled with `fresh` and the current format.
+/// Reads the format and the identity of an engine; an empty one is labelled with `fresh` and [`OLDEST`].
 pub(crate) fn open(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(Format, StoredIdentity), FormatError> {
     let format = engine.get(Table::Meta, layout::FORMAT)?;
     let identity = engine.get(Table::Meta, layout::IDENTITY)?;
@@ -72,11 +78,11 @@ pub(crate) fn open(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(Format
         }
         (None, None) if is_empty(engine)? => {
             let mut batch = Batch::default();
-            batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(CURRENT));
+            batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(OLDEST));
             batch.put(Table::Meta, layout::IDENTITY.to_vec(), v1::encode_identity(fresh));
             engine.commit(batch)?;
             engine.sync()?;
-            Ok((Format(CURRENT), fresh))
+            Ok((Format(OLDEST), fresh))
         }
         _ => Err(FormatError::Unlabelled),
     }
@@ -84,8 +90,8 @@ pub(crate) fn open(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(Format
 
 fn known(found: u64) -> Result<u64, FormatError> {
     match found {
-        CURRENT => Ok(found),
-        1..CURRENT => Err(FormatError::Older { found }),
+        OLDEST..=CURRENT => Ok(found),
+        1..OLDEST => Err(FormatError::Older { found }),
         0 => Err(FormatError::Unlabelled),
         _ => Err(FormatError::Newer { found }),
     }
@@ -118,8 +124,9 @@ pub enum Run {
     Real,
 }
 
-/// Brings an engine's data to the current format. No released format needs a step, so this only checks the number.
+/// Brings an engine's data to a format that this version opens. No released format needs a step, so this only checks the number.
 pub fn migrate(engine: &dyn Engine, _run: Run) -> Result<Migration, FormatError> {
     let value = engine.get(Table::Meta, layout::FORMAT)?.ok_or(FormatError::Unlabelled)?;
-    Ok(Migration { from: known(v1::decode_number(&value)?)?, to: CURRENT, facts: 0, rows: 0 })
+    let format = known(v1::decode_number(&value)?)?;
+    Ok(Migration { from: format, to: format, facts: 0, rows: 0 })
 }

@@ -5,7 +5,8 @@
 //! | to see | open |
 //! |---|---|
 //! | what an artifact's state is | `projections` |
-//! | lists and histories | `pages` |
+//! | lists | `pages` |
+//! | an artifact's transitions, also after its retirement | `history` |
 //! | what has changed since | `feed` |
 //! | where replicas differ | `anti_entropy` |
 //! | how retired artifacts are purged | `purging` |
@@ -17,6 +18,7 @@ pub(crate) mod conflicts;
 mod cursor_cache;
 pub(crate) mod feed;
 mod health;
+mod history;
 mod horizon;
 pub(crate) mod layout;
 pub(crate) mod notes;
@@ -30,15 +32,16 @@ pub(crate) mod shared;
 mod stopwatch;
 
 pub use anti_entropy::RangeSummary;
-pub use commit::committer::ARTIFACT_REFS_MAX;
+pub use commit::client_writes::ARTIFACT_REFS_MAX;
 pub use commit::held_back::Series;
 pub use commit::losing_contents::REUSES_MAX;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
 pub use cursor_cache::Cursor;
 pub use feed::{Changes, FactPage};
+pub use history::Past;
 pub use notes::NOTE_BYTES_MAX;
-pub use pages::{PAGE_ROWS_MAX, Page, Past, Summary};
+pub use pages::{PAGE_ROWS_MAX, Page, Summary};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
 pub use shared::{ConflictCounts, Progress};

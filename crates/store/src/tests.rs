@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
+use plimsoll_domain::id::{ArtifactId, Author, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Refusal, Submission, Token};
 use plimsoll_domain::timestamp::UnixNanos;
 
@@ -134,11 +134,15 @@ fn artifact(id: &str) -> ArtifactId {
 }
 
 fn post(draft: Draft) -> Post {
-    Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any }
+    Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: author() }
+}
+
+fn author() -> Option<Author> {
+    Some(Author::parse("ci").unwrap())
 }
 
 fn draft(artifact: &str, id: &str, status: &str) -> Draft {
-    Draft { artifact_id: artifact.into(), transition_id: id.into(), status: status.into(), ..Draft::default() }
+    Draft { artifact_id: artifact.into(), transition_id: id.into(), status: Some(status.into()), ..Draft::default() }
 }
 
 fn pending(key: &str) -> RefDraft {

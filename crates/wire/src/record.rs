@@ -9,6 +9,7 @@
 pub mod ledger;
 pub mod v1;
 pub mod v2;
+pub mod v3;
 
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;
@@ -40,7 +41,7 @@ pub enum RecordError {
     /// The body is not of its schema.
     #[error("the record's body cannot be read: {0}")]
     Body(#[from] bincode::error::DecodeError),
-    /// The first stamp of a fact is greater than its last.
+    /// The first stamp of a fact is greater than its last, or not after the time of its writer.
     #[error("the record's stamps are in the wrong order")]
     Stamps,
     /// A place in the log is before the pack it is in.
@@ -99,6 +100,11 @@ fn decode_first<Field: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Fie
 /// Whether a value is of version 1 of its record type; those are all bincode.
 fn is_v1(value: &[u8]) -> bool {
     value.starts_with(&[FORMAT_BINCODE_2, 1])
+}
+
+/// Whether a value is of version 3 of its record type.
+fn is_v3(value: &[u8]) -> bool {
+    value.starts_with(&[FORMAT_BINCODE_2, v3::SCHEMA])
 }
 
 fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError> {

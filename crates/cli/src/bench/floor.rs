@@ -117,6 +117,7 @@ fn accepted(transition: PostTransition) -> Accepted {
         transition_id: transition.transition_id,
         committed_version: COMMITTED_VERSION.to_owned(),
         updated_at: UPDATED_AT.to_owned(),
+        superseded: false,
     }
 }
 

@@ -173,6 +173,7 @@ mod tests {
                     transition_id: transition.transition_id.clone(),
                     committed_version: String::new(),
                     updated_at: String::new(),
+                    superseded: false,
                 };
                 let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted) };
                 answer.push_str(&serde_json::to_string(&line).unwrap());

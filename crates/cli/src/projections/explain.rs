@@ -95,7 +95,12 @@ mod tests {
 
     #[test]
     fn explain_shows_discarded_resolutions_and_the_version_at_each_member() {
-        let said = |id: &str| Said { transition_id: id.to_owned(), stamp: format!("stamp-{id}") };
+        let said = |id: &str| Said {
+            transition_id: id.to_owned(),
+            stamp: format!("stamp-{id}"),
+            occurred_at: None,
+            author: None,
+        };
         let resolved = |number| ProducedRef::Resolved {
             target_repo: "acme/web".to_owned(),
             idempotency_key: "k".to_owned(),

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
 use crate::net::link::{Link, LinkError};
+use crate::projection::earlier_releases::FactForm;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -98,7 +99,11 @@ async fn ask(link: &Link, question: &Question) -> Result<Answer, LinkError> {
 }
 
 /// Answers a peer's question; `None` while the facts here are still being counted.
-pub(crate) async fn answer(context: &Context, question: Question) -> Result<Option<Vec<u8>>, ReadError> {
+pub(crate) async fn answer(
+    context: &Context,
+    question: Question,
+    form: FactForm,
+) -> Result<Option<Vec<u8>>, ReadError> {
     let answer = match question {
         Question::Compare(ranges) => {
             let Some(own) = context.projections.range_summary() else { return Ok(None) };
@@ -106,7 +111,7 @@ pub(crate) async fn answer(context: &Context, question: Question) -> Result<Opti
         }
         Question::Facts { ranges, after, have } => {
             let page = context.projections.facts_in(&ranges, after, &have, ANSWER_BYTES_MAX).await?;
-            let facts = page.items.into_iter().map(|StoredFact { tenant, fact }| (tenant, fact));
+            let facts = page.items.into_iter().map(|StoredFact { tenant, fact }| (tenant, form.of(fact)));
             Answer::Facts { facts: facts.collect(), next: page.next }
         }
     };

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::split_mix::mix;
+use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::peer::v1::Wanted;
 
 /// The peers to follow, each with its filter.
@@ -39,11 +40,15 @@ fn relay(far: NodeId, near: &[NodeId]) -> Option<NodeId> {
     near.iter().copied().max_by_key(|node| (mix(far.number() ^ mix(node.number())), *node))
 }
 
-/// Whether a fact with these stamps passes a filter on the feed of `node`.
-pub(crate) fn is_wanted(wanted: &Wanted, node: NodeId, stamped_by: [NodeId; 2]) -> bool {
+/// Whether a fact with these stamps, its first and its last, passes a filter on the feed of `node`.
+///
+/// A fact that was stamped more than once always passes. A node between the two may have added a time or a resolved ref, and no filter
+/// could tell.
+pub(crate) fn is_wanted(wanted: &Wanted, node: NodeId, [first, last]: [Timestamp; 2]) -> bool {
     match wanted {
-        Wanted::Own => stamped_by.contains(&node),
-        Wanted::AllBut(others) => stamped_by.iter().any(|stamper| !others.contains(stamper)),
+        _ if first != last => true,
+        Wanted::Own => first.node == node,
+        Wanted::AllBut(others) => !others.contains(&first.node),
     }
 }
 
@@ -53,7 +58,13 @@ mod tests {
 
     use proptest::prelude::*;
 
+    use plimsoll_domain::timestamp::UnixNanos;
+
     use super::*;
+
+    fn stamped_by(node: NodeId) -> [Timestamp; 2] {
+        [Timestamp { time: UnixNanos::new(1), node }; 2]
+    }
 
     fn regions() -> impl Strategy<Value = Vec<(NodeId, Region)>> {
         prop::collection::btree_map(any::<u64>(), 0..4_u8, 1..12).prop_map(|nodes| {
@@ -83,7 +94,7 @@ mod tests {
                 for (at, plan) in plans.iter().enumerate() {
                     let told_by = |from: &usize| {
                         let wanted = plan.get(&nodes[*from].0);
-                        wanted.is_some_and(|wanted| is_wanted(wanted, nodes[*from].0, [stamper; 2]))
+                        wanted.is_some_and(|wanted| is_wanted(wanted, nodes[*from].0, stamped_by(stamper)))
                     };
                     if (0..nodes.len()).filter(told_by).any(|from| has.contains(&from)) {
                         has.insert(at);
@@ -92,7 +103,7 @@ mod tests {
                 prop_assert!(has.len() > before, "it does not reach all");
             }
             for (at, plan) in plans.iter().enumerate() {
-                for (followed, wanted) in plan.iter().filter(|(followed, wanted)| is_wanted(wanted, **followed, [stamper; 2])) {
+                for (followed, wanted) in plan.iter().filter(|(followed, wanted)| is_wanted(wanted, **followed, stamped_by(stamper))) {
                     let region = &nodes.iter().find(|(node, _)| node == followed).unwrap().1;
                     if *region != nodes[at].1 {
                         crossings.push(nodes[at].1.clone());
@@ -111,8 +122,9 @@ mod tests {
         let region = Region::parse("eu").unwrap();
         let [one, two, gone] = [1, 2, 3].map(NodeId::new);
         let wanted = &plan(one, &region, &[(two, region.clone())])[&two];
-        assert!(is_wanted(wanted, two, [gone; 2]));
-        assert!(is_wanted(wanted, two, [two, one]), "a fact that both have stamped");
-        assert!(!is_wanted(wanted, two, [one; 2]));
+        assert!(is_wanted(wanted, two, stamped_by(gone)));
+        let twice = [1, 2].map(|time| Timestamp { time: UnixNanos::new(time), node: one });
+        assert!(is_wanted(wanted, two, twice), "another node may have stamped it in between");
+        assert!(!is_wanted(wanted, two, stamped_by(one)));
     }
 }

@@ -14,6 +14,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::Moment;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::Position;
 use plimsoll_wire::peer::v1::{
     Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Wanted, decode_upstream, encode_downstream,
@@ -24,6 +25,7 @@ use crate::context::Context;
 use crate::members::roster::Watermark;
 use crate::mutex::lock;
 use crate::net::link::{FrameReader, LinkError};
+use crate::projection::earlier_releases::FactForm;
 use crate::projection::feed_choice::is_wanted;
 
 /// The target size of a page. It is small because a page is read and compressed on a thread that also serves clients.
@@ -188,14 +190,11 @@ impl<'a> FeedSender<'a> {
         let clock = self.context.clock.wall();
         let durable = self.context.projections.position().sequence;
         let (wanted, node) = (&self.wanted, at.node);
-        let is_wanted = |first: Timestamp, last: Timestamp| is_wanted(wanted, node, [first.node, last.node]);
+        let is_wanted = |first: Timestamp, last: Timestamp| is_wanted(wanted, node, [first, last]);
         let page = match self.context.projections.facts(at, PAGE_BYTES_MAX, is_wanted).await {
             Ok(Some(page)) => page,
             Ok(None) => return Err(LinkError::Unexpected("an outdated position in the change feed")),
-            Err(error) => {
-                tracing::error!(%error, "cannot read the change feed");
-                return Err(LinkError::Ended);
-            }
+            Err(error) => return Err(unreadable(&error)),
         };
         let reached = Position { sequence: page.up_to, ..at };
         if !page.facts.is_empty() {
@@ -203,7 +202,10 @@ impl<'a> FeedSender<'a> {
             let clock = if page.up_to >= durable { clock.get() } else { 0 };
             // Read after the facts, because a waiting write registers before it is stored.
             let awaited = self.context.acks.awaited.load(Ordering::SeqCst) > 0;
-            let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts: page.facts };
+            let form = FactForm::for_peer(self.context, self.follower);
+            let facts = page.facts.into_iter().map(|(sequence, record)| Ok((sequence, form.of_record(record)?)));
+            let facts = facts.collect::<Result<_, ReadError>>().map_err(|error| unreadable(&error))?;
+            let page = Page { after: at.sequence, up_to: page.up_to, clock, awaited, facts };
             self.send(&Downstream::Page(page)).await?;
         }
         Ok(reached)
@@ -258,4 +260,9 @@ impl<'a> FeedSender<'a> {
         self.context.counters.bytes_sent.add(bytes.len());
         self.sender.send_data(Bytes::from(bytes)).await.map_err(|_| LinkError::Ended)
     }
+}
+
+fn unreadable(error: &ReadError) -> LinkError {
+    tracing::error!(%error, "cannot read the change feed");
+    LinkError::Ended
 }

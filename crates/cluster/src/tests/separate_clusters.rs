@@ -102,9 +102,13 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
     tried.stop().await;
     let clock = wall_clock(&Arc::default());
     let (projections, writer) = open(engine.clone(), 3, &clock);
-    let draft =
-        Draft { artifact_id: "mode".into(), transition_id: "alone".into(), status: "x".into(), ..Draft::default() };
-    let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any };
+    let draft = Draft {
+        artifact_id: "mode".into(),
+        transition_id: "alone".into(),
+        status: Some("x".into()),
+        ..Draft::default()
+    };
+    let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: None };
     projections.submit(&tenant(), post).await.unwrap();
     drop(projections);
     writer.await.unwrap();

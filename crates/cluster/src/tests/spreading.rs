@@ -108,7 +108,7 @@ async fn a_write_waits_for_the_requested_number_of_replicas() {
     // A node that did not stamp it asks the others.
     let [known, unknown] = ["t", "t-9"].map(|id| FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap()));
     let there = members[2].cluster.replicated_facts(&[known, unknown], 3, Duration::from_millis(200)).await;
-    assert_eq!(there, [3, 1]);
+    assert_eq!(there.unwrap(), [3, 1]);
     members[1].cluster.set_cut(true);
     members[0].post("a", "t-2").await;
     assert_eq!(members[0].cluster.replicated(2, Duration::from_secs(60)).await, 2);

@@ -2,18 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use super::fact::{Body, Fact};
+use super::fact::Fact;
+use super::place::Place;
 use super::produced_refs::{RefKey, RefState, Resolution};
-use super::transition::Transition;
-use crate::id::{Status, TransitionId};
-use crate::timestamp::Timestamp;
+use crate::id::{Author, Status, TransitionId};
 
-/// The deciding transition, and when any node first accepted it.
+/// The deciding transition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decider {
     pub transition: TransitionId,
-    /// Its effective stamp.
-    pub stamp: Timestamp,
+    pub place: Place,
+    pub author: Option<Author>,
+}
+
+impl Decider {
+    /// `None` for a tombstone.
+    pub fn of(fact: &Fact) -> Option<Self> {
+        Some(Self { transition: fact.transition()?.id.clone(), place: fact.place(), author: fact.author().cloned() })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,42 +47,33 @@ pub struct DecidedRef {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Explanation {
-    /// The status and its source: the visible transition with the greatest effective stamp (rule 2). `None` if none is visible.
+    /// The status and its source: the visible transition with the greatest place (rule 2). `None` if none is visible.
     pub status: Option<(Status, Decider)>,
     /// The refs, by key.
     pub refs: Vec<DecidedRef>,
 }
 
 /// The transitions that have one ref, in stamp order.
-type Mentions<'a> = Vec<(Decider, Option<&'a Resolution>)>;
+type Namings<'a> = Vec<(Decider, Option<&'a Resolution>)>;
 
 pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
-    let mut transitions: Vec<(Timestamp, &Transition)> = visible
-        .into_iter()
-        .filter_map(|fact| match &fact.body {
-            Body::Transition(transition) => Some((fact.first, transition)),
-            Body::Tombstone(_) => None,
-        })
-        .collect();
-    transitions.sort_by_key(|(stamp, _)| *stamp);
-    let mut refs: BTreeMap<&RefKey, Mentions<'a>> = BTreeMap::new();
-    for (stamp, transition) in &transitions {
+    let mut transitions: Vec<_> =
+        visible.into_iter().filter_map(|fact| Some((Decider::of(fact)?, fact.transition()?))).collect();
+    transitions.sort_by_key(|(by, _)| by.place.stamp());
+    let mut refs: BTreeMap<&RefKey, Namings<'a>> = BTreeMap::new();
+    for (by, transition) in &transitions {
         for produced in transition.refs() {
-            let mention = (decider(*stamp, transition), produced.resolution.as_ref());
-            refs.entry(&produced.key).or_default().push(mention);
+            refs.entry(&produced.key).or_default().push((by.clone(), produced.resolution.as_ref()));
         }
     }
+    let statuses = transitions.into_iter().filter_map(|(by, transition)| Some((transition.status.clone()?, by)));
     Explanation {
-        status: transitions.last().map(|(stamp, winner)| (winner.status.clone(), decider(*stamp, winner))),
+        status: statuses.max_by_key(|(_, by)| by.place),
         refs: refs.into_iter().map(|(key, mentions)| decide(key, mentions)).collect(),
     }
 }
 
-fn decider(stamp: Timestamp, transition: &Transition) -> Decider {
-    Decider { transition: transition.id.clone(), stamp }
-}
-
-fn decide(key: &RefKey, mentions: Mentions<'_>) -> DecidedRef {
+fn decide(key: &RefKey, mentions: Namings<'_>) -> DecidedRef {
     let pending = mentions.iter().any(|(_, resolution)| resolution.is_none());
     let mut resolutions = mentions.iter().rev().filter_map(|(by, resolution)| Some((by, (*resolution)?)));
     let Some((by, winner)) = resolutions.next() else {
@@ -99,7 +96,7 @@ impl DecidedRef {
     pub fn state(&self) -> RefState {
         match &self.resolution {
             None => RefState::Pending,
-            Some(resolution) => RefState::Resolved { resolution: resolution.clone(), stamp: self.by.stamp },
+            Some(resolution) => RefState::Resolved { resolution: resolution.clone(), stamp: self.by.place.stamp() },
         }
     }
 }

@@ -5,13 +5,14 @@ use std::fmt;
 use super::fact::{Body, Fact};
 use super::transition::ProducedRef;
 use crate::digester::Digester;
-use crate::id::TenantId;
+use crate::id::{Status, TenantId};
 use crate::timestamp::Timestamp;
 
 /// The digest of a set of facts: equal if and only if the sets are, short of an accident once in 2^128.
 ///
 /// Each fact is hashed to 128 bits with its tenant and both its stamps, and the set's digest is the sum, as for [`super::RefsDigest`]. The
-/// hash covers the fields and not their stored encoding, so replicas of different versions agree.
+/// hash covers the fields and not their stored encoding, so replicas of different versions agree. It leaves out the provenance, which
+/// members of earlier releases do not get.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Fingerprint {
     /// The sum of the facts' hashes, modulo 2^128.
@@ -19,7 +20,7 @@ pub struct Fingerprint {
     pub count: u64,
 }
 
-/// The hash of one fact's content, tenant and both stamps.
+/// The hash of one fact's content, tenant, time and both stamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FactHash(u128);
 
@@ -96,10 +97,14 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
         Body::Transition(transition) => {
             digester.number(1);
             digester.text(transition.id.as_str());
-            digester.text(transition.status.as_str());
+            // No status is empty.
+            digester.text(transition.status.as_ref().map_or("", Status::as_str));
             digester.number(transition.refs().len() as u64);
             transition.refs().iter().for_each(|produced| add_ref(&mut digester, produced));
         }
+    }
+    if let Some(time) = fact.occurred_at {
+        digester.number(time.get());
     }
     digester.finish_128()
 }
@@ -136,7 +141,7 @@ mod tests {
 
     fn of(tenant: &str, id: &str, refs: Vec<RefDraft>, last: u64) -> Fingerprint {
         let transition = Transition::parse("spec".into(), id.into(), "draft".into(), refs).unwrap();
-        let fact = Fact { body: Body::Transition(transition), first: stamp(1), last: stamp(last) };
+        let fact = Fact { last: stamp(last), ..Fact::new(Body::Transition(transition), stamp(1)) };
         let mut fingerprint = Fingerprint::default();
         fingerprint.add(&TenantId::parse(tenant).unwrap(), &fact);
         fingerprint

@@ -1,8 +1,8 @@
 //! The fold: from a set of facts to the state of an artifact, at once or one fact at a time.
 
-use std::iter;
-
-use super::fact::{Body, Fact};
+use super::fact::{Body, Fact, Joined};
+use super::mentions::{Count, Mentions};
+use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
 use super::token::Token;
 use super::transition::Transition;
@@ -19,19 +19,27 @@ pub struct Projection {
     pub seen: Option<Timestamp>,
     /// The greatest tombstone, if there was one.
     pub tombstone: Option<Timestamp>,
-    /// The transition that gives the status; `None` while no transition is visible.
+    /// The transition that gives the status; `None` while no transition with a status is visible.
     pub winner: Option<Winner>,
-    /// The digest of the visible refs.
+    /// The digest of the visible refs. Without a winner they are those of callbacks, and no reader sees them yet.
     pub refs: RefsDigest,
 }
 
 /// The transition that gives an artifact its status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Winner {
-    /// Its effective stamp: the greatest of the visible transitions.
-    pub stamp: Timestamp,
+    /// The greatest of the visible transitions that have a status.
+    pub place: Place,
     pub transition: TransitionId,
     pub status: Status,
+}
+
+/// The stored facts of one artifact.
+pub trait History {
+    type Error;
+
+    /// The facts whose places are after `after` and before `before`, the greatest place first. They are read as they are taken.
+    fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, Self::Error>>;
 }
 
 /// The effect of a fact on a projection.
@@ -56,6 +64,19 @@ pub struct Merged {
     pub disputes: Vec<RefKey>,
 }
 
+impl Merged {
+    /// Which of the two merged facts has said something that is dropped: its content, or the resolution of a ref.
+    pub fn lost_of<'a>(&self, known: &'a Fact, arriving: &'a Fact) -> Option<&'a Fact> {
+        let standing = self.fact.transition()?;
+        let is_outvoted =
+            |(key, resolution)| standing.resolution_of(key).is_some_and(|stands| !stands.agrees_with(resolution));
+        [arriving, known].into_iter().find(|fact| match self.conflict {
+            true => fact.body != self.fact.body,
+            false => fact.transition().is_some_and(|transition| transition.resolutions().any(is_outvoted)),
+        })
+    }
+}
+
 impl Projection {
     /// Whether the artifact is projected: whether a read finds it.
     pub const fn is_visible(&self) -> bool {
@@ -63,14 +84,10 @@ impl Projection {
     }
 
     pub fn check(&self) {
-        let winner = self.winner.as_ref().map(|winner| winner.stamp);
-        assert!(self.seen >= winner, "what wins was seen: {self:?}");
+        let winner = self.winner.as_ref().map(|winner| winner.place);
+        assert!(self.seen >= winner.map(Place::stamp), "what wins was seen: {self:?}");
         assert!(self.seen >= self.tombstone, "what hides was seen: {self:?}");
-        assert!(winner.is_none_or(|stamp| !self.hides(stamp)), "what wins is not hidden: {self:?}");
-        assert!(
-            winner.is_some() || self.refs == RefsDigest::default(),
-            "refs are those of visible transitions: {self:?}"
-        );
+        assert!(winner.is_none_or(|place| !self.hides(place)), "what wins is not hidden: {self:?}");
     }
 
     /// The token of this state of `artifact`; `None` before its first fact.
@@ -90,6 +107,9 @@ impl Projection {
             digester.number(self.refs.count);
             digester.wide_number(self.refs.sum);
         }
+        if let Some(time) = self.winner.as_ref().and_then(|winner| winner.place.occurred_at()) {
+            digester.number(time.get());
+        }
         Some(Token { stamp, digest: digester.finish_64() })
     }
 
@@ -107,62 +127,111 @@ impl Projection {
         (projection, rows)
     }
 
-    /// Merges one fact into the state.
+    /// Merges one fact into the state. The result is the same as that of [`Projection::fold`] over all facts.
     ///
-    /// `known` is the stored fact with the same transition id, or the tombstone with the same stamp. `rows` has loaded each ref of
-    /// `arriving`. `history` reads all other facts of the artifact. It is called only if the past changes: a known transition turns out to
-    /// be older or to have other content, or a tombstone arrives late.
-    ///
-    /// The result is the same as that of [`Projection::fold`] over all facts. All facts are of one artifact.
+    /// `known` is the stored fact with the same transition id. `rows` has loaded each ref of `arriving` and of `known`. `history` is read
+    /// only if the past changes: a known transition turns out to be older or to have other content, or a tombstone arrives late.
     ///
     /// # Errors
-    /// The error of `history`. The caller then has to discard the state and the rows.
-    pub fn merge<E, H>(
+    /// The error of `history`. The caller then has to discard the state, the rows and the mentions.
+    pub fn merge<H: History>(
         &mut self,
-        rows: &mut RefRows,
+        (rows, mentions): (&mut RefRows, &mut Mentions),
         known: Option<&Fact>,
         arriving: &Fact,
-        history: impl FnOnce() -> H,
-    ) -> Result<Merged, E>
-    where
-        H: Iterator<Item = Result<Fact, E>>,
-    {
+        history: &H,
+    ) -> Result<Merged, H::Error> {
         assert!(
             known.is_none_or(|known| known.artifact() == arriving.artifact()),
             "a projection is folded from the facts of one artifact"
         );
         let before = self.clone();
-        let (fact, conflict) = match known {
-            None => (arriving.clone(), false),
-            Some(known) => {
-                let joined = known.join(arriving);
-                (joined.fact, joined.conflict)
-            }
+        let Joined { fact, conflict, mut disputes } = match known {
+            None => Joined { fact: arriving.clone(), conflict: false, disputes: Vec::new() },
+            Some(known) => known.join(arriving),
         };
         if self.is_duplicate(known, &fact) {
-            return Ok(Merged { merge: Merge::Duplicate, fact, conflict, disputes: Vec::new() });
+            return Ok(Merged { merge: Merge::Duplicate, fact, conflict, disputes });
         }
         self.observe_stamps(&fact);
-        let disputes = match Past::after(&before, known, &fact) {
-            Past::Extended => self.apply(rows, &fact),
-            Past::Same => Vec::new(),
-            Past::Hidden => {
-                self.hide(rows);
-                Vec::new()
+        let is_retry = known.is_some_and(|known| known.place() == fact.place() && known.body == fact.body);
+        if fact.transition().is_none() {
+            disputes = self.refold((rows, mentions), None, history)?;
+        } else if !is_retry {
+            if let Some(known) = known {
+                self.withdraw((rows, mentions), known, Some(&fact), history)?;
             }
-            Past::Changed => {
-                self.hide(rows);
-                let mut disputes = Vec::new();
-                for fact in history().chain(iter::once(Ok(fact.clone()))) {
-                    disputes.append(&mut self.apply(rows, &fact?));
-                }
-                disputes
+            disputes.append(&mut self.apply(rows, &fact));
+            if !self.hides(fact.place()) {
+                mentions.add(&fact);
             }
-        };
+        }
         self.check();
         let same = self.seen == before.seen && self.same_content(&before);
         let merge = if same { Merge::Absorbed } else { Merge::Advanced };
         Ok(Merged { merge, fact, conflict, disputes })
+    }
+
+    /// Takes a stored transition out of the state, as if it had never arrived. The stamp of the token stays. `rows` has loaded each of its
+    /// refs.
+    ///
+    /// `successor` is the fact that is applied in its place next. A ref on which that has the same effect is left alone.
+    ///
+    /// # Errors
+    /// As [`Projection::merge`].
+    pub fn withdraw<H: History>(
+        &mut self,
+        (rows, mentions): (&mut RefRows, &mut Mentions),
+        known: &Fact,
+        successor: Option<&Fact>,
+        history: &H,
+    ) -> Result<(), H::Error> {
+        let Some(transition) = known.transition().filter(|_| !self.hides(known.place())) else { return Ok(()) };
+        if self.winner.as_ref().is_some_and(|winner| winner.place == known.place()) {
+            let mut earlier = history.between(self.floor(), Some(known.place()));
+            self.winner = earlier.find_map(|fact| fact.map(|fact| Winner::of(&fact)).transpose()).transpose()?;
+        }
+        let successor = successor.filter(|successor| !self.hides(successor.place()));
+        for produced in transition.ref_states() {
+            let key = &produced.key;
+            let decides = matches!(rows.get(key), Some(RefState::Resolved { stamp, .. }) if *stamp == known.first);
+            let kept = successor.and_then(|successor| Some((successor.first, successor.transition()?.state_of(key)?)));
+            if kept.is_some_and(|kept| !decides || kept == (known.first, produced)) {
+                continue;
+            }
+            mentions.load(|| history.between(self.floor(), None))?;
+            match mentions.of(key) {
+                Count { all: 1, .. } => rows.remove(&mut self.refs, key),
+                Count { resolved: 1, .. } if decides => {
+                    rows.remove(&mut self.refs, key);
+                    rows.merge(&mut self.refs, key, RefState::Pending);
+                }
+                // Only the other resolutions can tell which of them is next.
+                _ if decides => return self.refold((rows, mentions), Some(known), history).map(drop),
+                _ => {}
+            }
+        }
+        mentions.remove(known);
+        Ok(())
+    }
+
+    /// Folds the visible history again, without `left_out`.
+    fn refold<H: History>(
+        &mut self,
+        (rows, mentions): (&mut RefRows, &mut Mentions),
+        left_out: Option<&Fact>,
+        history: &H,
+    ) -> Result<Vec<RefKey>, H::Error> {
+        (self.winner, self.refs, *mentions) = (None, RefsDigest::default(), Mentions::default());
+        rows.replace();
+        let mut disputes = Vec::new();
+        for fact in history.between(self.floor(), None) {
+            let fact = fact?;
+            if left_out.is_none_or(|left_out| left_out.first != fact.first) {
+                disputes.append(&mut self.apply(rows, &fact));
+            }
+        }
+        Ok(disputes)
     }
 
     fn is_duplicate(&self, known: Option<&Fact>, fact: &Fact) -> bool {
@@ -173,7 +242,7 @@ impl Projection {
     }
 
     fn same_content(&self, other: &Self) -> bool {
-        let content = |winner: &Winner| (winner.transition.clone(), winner.status.clone());
+        let content = |winner: &Winner| (winner.transition.clone(), winner.status.clone(), winner.place.occurred_at());
         self.refs == other.refs && self.winner.as_ref().map(content) == other.winner.as_ref().map(content)
     }
 
@@ -185,27 +254,23 @@ impl Projection {
         }
     }
 
-    /// Whether a tombstone hides a transition with this effective stamp: rule 4.
-    fn hides(&self, stamp: Timestamp) -> bool {
-        self.tombstone >= Some(stamp) && !planted::has(Bug::RetiredComesBack)
+    /// The place up to which the tombstone hides transitions.
+    pub fn floor(&self) -> Option<Place> {
+        self.tombstone.map(Place::from)
+    }
+
+    /// Whether a tombstone hides a transition with this place: rule 4.
+    pub fn hides(&self, place: Place) -> bool {
+        self.floor() >= Some(place) && !planted::has(Bug::RetiredComesBack)
     }
 
     /// Applies a fact, unless a tombstone hides it: rules 2 and 3.
     fn apply(&mut self, rows: &mut RefRows, fact: &Fact) -> Vec<RefKey> {
-        match &fact.body {
-            Body::Transition(transition) if !self.hides(fact.first) => {
-                self.update_winner(transition, fact.first);
-                self.apply_refs(rows, transition, fact.first)
-            }
-            _ => Vec::new(),
+        let Some(transition) = fact.transition().filter(|_| !self.hides(fact.place())) else { return Vec::new() };
+        if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
+            self.winner = Winner::of(fact);
         }
-    }
-
-    fn update_winner(&mut self, transition: &Transition, stamp: Timestamp) {
-        if self.winner.as_ref().is_none_or(|winner| winner.stamp < stamp) {
-            let (transition, status) = (transition.id.clone(), transition.status.clone());
-            self.winner = Some(Winner { stamp, transition, status });
-        }
+        self.apply_refs(rows, transition, fact.first)
     }
 
     fn apply_refs(&mut self, rows: &mut RefRows, transition: &Transition, stamp: Timestamp) -> Vec<RefKey> {
@@ -221,36 +286,12 @@ impl Projection {
         }
         disputes
     }
-
-    fn hide(&mut self, rows: &mut RefRows) {
-        self.winner = None;
-        self.refs = RefsDigest::default();
-        rows.replace();
-    }
 }
 
-/// The effect of an arriving fact on the visible history.
-enum Past {
-    /// The fact is added to it.
-    Extended,
-    /// The fact is already part of it: a retry with a later stamp.
-    Same,
-    /// All of it is hidden now.
-    Hidden,
-    /// It has to be folded again.
-    Changed,
-}
-
-impl Past {
-    fn after(before: &Projection, known: Option<&Fact>, fact: &Fact) -> Self {
-        match (&fact.body, known) {
-            (Body::Tombstone(_), _) if before.winner.as_ref().is_none_or(|winner| winner.stamp < fact.first) => {
-                Self::Hidden
-            }
-            (Body::Tombstone(_), _) => Self::Changed,
-            (Body::Transition(_), None) => Self::Extended,
-            (Body::Transition(_), Some(known)) if known.first == fact.first && known.body == fact.body => Self::Same,
-            (Body::Transition(_), Some(_)) => Self::Changed,
-        }
+impl Winner {
+    /// The fact as a winner; `None` for a callback or a tombstone.
+    fn of(fact: &Fact) -> Option<Self> {
+        let transition = fact.transition()?;
+        Some(Self { place: fact.place(), transition: transition.id.clone(), status: transition.status.clone()? })
     }
 }

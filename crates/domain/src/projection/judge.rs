@@ -5,6 +5,7 @@ use thiserror::Error;
 use super::fact::Fact;
 use super::fold::Projection;
 use super::produced_refs::{RefKey, RefRows, RefState, Resolution};
+use super::submission::Submission;
 use super::token::Token;
 use super::transition::Transition;
 use crate::id::ArtifactId;
@@ -40,6 +41,10 @@ impl Expectation {
 pub enum Verdict {
     /// It is new: stamp it.
     Accept,
+    /// It was accepted before, and now resolves refs that were pending: stamp it, and join the two.
+    Resolve,
+    /// It was accepted before, and now has an earlier time: stamp it, and join the two.
+    Backdate,
     /// It was accepted before: nothing changes.
     Repeat,
 }
@@ -59,6 +64,9 @@ pub enum Refusal {
     /// No pending ref with this key is known to this node.
     #[error("no transition opened {:?} in {:?} as pending", key.idempotency_key, key.target_repo)]
     UnknownPendingRef { key: RefKey },
+    /// The ref is to be resolved in a transition that a tombstone hides. No other member can know better.
+    #[error("the transition that opened {:?} in {:?} is hidden by a retirement", key.idempotency_key, key.target_repo)]
+    HiddenRef { key: RefKey },
     /// The ref is resolved to something else.
     #[error("{:?} in {:?} is resolved to number {} at {}", key.idempotency_key, key.target_repo, standing.number, standing.url)]
     ResolvedRefConflict {
@@ -68,7 +76,7 @@ pub enum Refusal {
     },
 }
 
-/// Judges a transition against the local state. `known` is the fact with the same transition id, if any, and `rows` has loaded each ref of
+/// Judges a post against the local state. `known` is the fact with the same transition id, if any, and `rows` has loaded each ref of
 /// the transition.
 ///
 /// A repetition is seen before the expectation is looked at: a retry whose first answer was lost would otherwise be
@@ -77,36 +85,57 @@ pub enum Refusal {
 /// # Errors
 /// The first reason to refuse it.
 pub fn judge(
-    transition: &Transition,
+    submission: &Submission,
     expectation: &Expectation,
     projection: &Projection,
     known: Option<&Fact>,
     rows: &RefRows,
 ) -> Result<Verdict, Refusal> {
-    match known.map(Fact::transition) {
-        Some(Some(known)) if known.means(transition) => return Ok(Verdict::Repeat),
-        Some(_) => return Err(Refusal::TransitionConflict),
-        None => {}
+    let Submission { transition, occurred_at, .. } = submission;
+    let mut resolved: Vec<_> = transition.resolutions().collect();
+    if let Some(known) = known {
+        resolved = transition.resolved_beyond(same_transition(transition, known)?).collect();
+        let Some((key, _)) = resolved.first() else {
+            let is_earlier = occurred_at.is_some_and(|time| time < known.place().time());
+            return Ok(if is_earlier { Verdict::Backdate } else { Verdict::Repeat });
+        };
+        if projection.hides(known.place()) {
+            return Err(Refusal::HiddenRef { key: (*key).clone() });
+        }
     }
     if !expectation.holds(projection, &transition.artifact) {
         let token = projection.token(&transition.artifact).filter(|_| projection.is_visible());
         return Err(Refusal::Moved { token });
     }
-    for produced in transition.refs() {
-        let Some(resolution) = &produced.resolution else { continue };
-        judge_resolution(transition, &produced.key, resolution, rows)?;
+    for (key, resolution) in resolved {
+        judge_resolution(transition, key, resolution, rows.get(key).filter(|_| projection.is_visible()))?;
     }
-    Ok(Verdict::Accept)
+    Ok(if known.is_some() { Verdict::Resolve } else { Verdict::Accept })
+}
+
+/// The transition of `known`, if `posted` contradicts nothing in it.
+fn same_transition<'a>(posted: &Transition, known: &'a Fact) -> Result<&'a Transition, Refusal> {
+    let stored = known.transition().filter(|stored| stored.merge(posted).is_some());
+    let stored = stored.ok_or(Refusal::TransitionConflict)?;
+    for (key, resolution) in posted.resolutions() {
+        let Some(standing) = stored.resolution_of(key).filter(|standing| !standing.means(resolution)) else { continue };
+        // With a single stamp, the resolution is part of the first post, and not that of a callback.
+        if known.first == known.last || standing.agrees_with(resolution) {
+            return Err(Refusal::TransitionConflict);
+        }
+        return Err(Refusal::ResolvedRefConflict { key: key.clone(), standing: standing.clone() });
+    }
+    Ok(stored)
 }
 
 fn judge_resolution(
     transition: &Transition,
     key: &RefKey,
     resolution: &Resolution,
-    rows: &RefRows,
+    current: Option<&RefState>,
 ) -> Result<(), Refusal> {
     let opened_here = || transition.refs().iter().any(|other| other.key == *key && other.resolution.is_none());
-    match rows.get(key) {
+    match current {
         Some(RefState::Resolved { resolution: standing, .. }) if !standing.agrees_with(resolution) => {
             Err(Refusal::ResolvedRefConflict { key: key.clone(), standing: standing.clone() })
         }

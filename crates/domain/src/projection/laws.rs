@@ -1,7 +1,10 @@
 //! The laws of the merge, as properties.
 //!
 //! A small universe on purpose: six transition ids with two contents each, three refs, three nodes. Almost every run
-//! then holds retries from other nodes, content conflicts, resolutions that disagree and tombstones.
+//! then holds retries from other nodes, content conflicts, resolutions that disagree and tombstones. Half of the transitions have a
+//! time, and some are callbacks.
+
+mod order;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -10,24 +13,74 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::*;
-use crate::id::{ArtifactId, NodeId, TransitionId};
+use crate::id::{ArtifactId, Author, NodeId, TransitionId};
 use crate::timestamp::{Timestamp, UnixNanos};
 
 /// The operation at one stamp.
 #[derive(Debug, Clone)]
 enum Act {
-    Transition { id: u8, variant: u8, refs: Vec<(u8, Option<u64>)> },
+    /// A transition with the status `s-{id}-{variant}`, or without one for [`CALLBACK`].
+    Transition {
+        id: u8,
+        variant: u8,
+        refs: Vec<(u8, Option<u64>)>,
+        time: Option<u64>,
+    },
     Tombstone,
 }
 
+const CALLBACK: u8 = 2;
+
+/// The time of the first stamp.
+const START: u64 = 1_000;
+
+/// A transition without a time.
+const fn act(id: u8, refs: Vec<(u8, Option<u64>)>) -> Act {
+    Act::Transition { id, variant: 0, refs, time: None }
+}
+
+/// Acts in which an id can have several contents.
 fn acts() -> impl Strategy<Value = Vec<Act>> {
     let refs = prop::collection::btree_map(0..3_u8, prop::option::of(1..3_u64), 0..3)
-        .prop_map(|refs| refs.into_iter().collect());
+        .prop_map(|refs| refs.into_iter().collect::<Vec<_>>());
+    let time = || prop::option::of(START - 2..START + 8);
     let act = prop_oneof![
-        8 => (0..6_u8, 0..2_u8, refs).prop_map(|(id, variant, refs)| Act::Transition { id, variant, refs }),
+        8 => (0..6_u8, 0..2_u8, refs, time()).prop_map(|(id, variant, refs, time)| Act::Transition { id, variant, refs, time }),
+        2 => (0..6_u8, 0..3_u8, 1..3_u64, time())
+            .prop_map(|(id, key, number, time)| Act::Transition { id, variant: CALLBACK, refs: vec![(key, Some(number))], time }),
         1 => Just(Act::Tombstone),
     ];
-    prop::collection::vec(act, 1..16)
+    prop_oneof![prop::collection::vec(act, 1..16), acts_without_conflicts()]
+}
+
+/// Acts in which each id is one transition, however far its refs are resolved and whichever time it has.
+fn acts_without_conflicts() -> impl Strategy<Value = Vec<Act>> {
+    let numbers = prop::array::uniform2(prop::option::of(1..3_u64));
+    let transition = (0..6_u8, numbers, prop::option::of(START - 2..START + 8)).prop_map(|(id, numbers, time)| {
+        let variant = if id == 5 { CALLBACK } else { 0 };
+        let numbers = numbers.map(|number| number.or((variant == CALLBACK).then_some(1)));
+        let refs = [id % 3, (id + 1) % 3].into_iter().zip(numbers).take(usize::from(id % 3)).collect();
+        Act::Transition { id, variant, refs, time }
+    });
+    prop::collection::vec(prop_oneof![8 => transition, 1 => Just(Act::Tombstone)], 1..16)
+}
+
+/// Acts whose result does not depend on their order. An id with several contents gets no time and no callback: those are lost if they
+/// meet a third content first.
+fn acts_for_any_order() -> impl Strategy<Value = Vec<Act>> {
+    let contents = |act| match act {
+        Act::Transition { id, variant, refs, .. } if variant != CALLBACK => {
+            let number = |key: u8| (key + id + variant).is_multiple_of(2).then_some(u64::from(variant) + 1);
+            Act::Transition {
+                id,
+                variant,
+                refs: refs.into_iter().map(|(key, _)| (key, number(key))).collect(),
+                time: None,
+            }
+        }
+        _ => Act::Tombstone,
+    };
+    prop_oneof![acts().prop_map(move |acts| acts.into_iter().map(contents).collect()), acts_without_conflicts()]
 }
 
 fn artifact() -> ArtifactId {
@@ -37,21 +90,21 @@ fn artifact() -> ArtifactId {
 /// The fact of the act at place `at`: each place has a stamp of its own.
 fn fact(at: usize, act: &Act) -> Fact {
     let at = at as u64;
-    let stamp = Timestamp { time: UnixNanos::new(1_000 + at / 2), node: NodeId::new(at % 3) };
-    let body = match act {
-        Act::Tombstone => Body::Tombstone(artifact()),
-        Act::Transition { id, variant, refs } => {
-            let refs = refs.iter().map(|(key, number)| RefDraft {
-                target_repo: "acme/web".into(),
-                idempotency_key: format!("k-{key}"),
-                resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
-            });
-            let transition =
-                Transition::parse("spec".into(), format!("t-{id}"), format!("s-{id}-{variant}"), refs.collect());
-            Body::Transition(transition.unwrap())
-        }
-    };
-    Fact::new(body, stamp)
+    let stamp = Timestamp { time: UnixNanos::new(START + at / 2), node: NodeId::new(at % 3) };
+    let Act::Transition { id, variant, refs, time } = act else { return Fact::new(Body::Tombstone(artifact()), stamp) };
+    let refs = refs.iter().map(|(key, number)| RefDraft {
+        target_repo: "acme/web".into(),
+        idempotency_key: format!("k-{key}"),
+        resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
+    });
+    let status = (*variant != CALLBACK).then(|| format!("s-{id}-{variant}"));
+    let transition = Transition::parse_any("spec".into(), format!("t-{id}"), status, refs.collect()).unwrap();
+    let author = Author::parse(format!("author-{at}")).unwrap();
+    Fact {
+        occurred_at: Place::new(time.map(UnixNanos::new), stamp).occurred_at(),
+        provenance: Some(Provenance { author, previous_tombstone: None }),
+        ..Fact::new(Body::Transition(transition), stamp)
+    }
 }
 
 fn facts(acts: &[Act]) -> Vec<Fact> {
@@ -71,12 +124,31 @@ fn picks() -> impl Strategy<Value = Vec<Index>> {
 }
 
 /// A replica as a store keeps it: facts, state, rows of refs.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default)]
 struct Replica {
     transitions: BTreeMap<TransitionId, Fact>,
     tombstone: Option<Fact>,
     projection: Projection,
     refs: BTreeMap<RefKey, RefState>,
+    mentions: Mentions,
+}
+
+impl PartialEq for Replica {
+    fn eq(&self, other: &Self) -> bool {
+        let [own, theirs] = [self, other].map(|of| (&of.transitions, &of.tombstone, &of.projection, &of.refs));
+        own == theirs
+    }
+}
+
+impl History for Vec<Fact> {
+    type Error = Infallible;
+
+    fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, Infallible>> {
+        let mut facts = self.clone();
+        facts.retain(|fact| Some(fact.place()) > after && before.is_none_or(|before| fact.place() < before));
+        facts.sort_by_key(Fact::place);
+        facts.into_iter().rev().map(Ok)
+    }
 }
 
 impl Replica {
@@ -92,20 +164,29 @@ impl Replica {
         self.transitions.values().chain(self.tombstone.iter())
     }
 
-    fn receive(&mut self, fact: &Fact) -> Merge {
-        let known = fact.transition().and_then(|transition| self.transitions.get(&transition.id)).cloned();
-        let others: Vec<Fact> = self.facts().filter(|other| Some(*other) != known.as_ref()).cloned().collect();
+    fn known(&self, fact: &Fact) -> Option<&Fact> {
+        self.transitions.get(&fact.transition()?.id)
+    }
+
+    /// The rows that a store loads for a fact.
+    fn rows(&self, fact: &Fact) -> RefRows {
         let mut rows = RefRows::default();
-        for produced in fact.transition().map(Transition::refs).unwrap_or_default() {
+        for produced in fact.refs().iter().chain(self.known(fact).map(Fact::refs).unwrap_or_default()) {
             if let Some(state) = self.refs.get(&produced.key) {
                 rows.load(produced.key.clone(), state.clone());
             }
         }
-        let history = || others.into_iter().map(Ok::<_, Infallible>);
-        let Ok(merged) = self.projection.merge(&mut rows, known.as_ref(), fact, history);
+        rows
+    }
+
+    fn receive(&mut self, fact: &Fact) -> Merge {
+        let (known, mut rows) = (self.known(fact).cloned(), self.rows(fact));
+        let history: Vec<Fact> = self.facts().cloned().collect();
+        let Ok(merged) = self.projection.merge((&mut rows, &mut self.mentions), known.as_ref(), fact, &history);
         if rows.is_replaced() {
             self.refs.clear();
         }
+        self.refs.retain(|key, _| rows.removed().all(|removed| removed != key));
         self.refs.extend(rows.changed().map(|(key, state)| (key.clone(), state.clone())));
         if merged.merge != Merge::Duplicate {
             match merged.fact.transition() {
@@ -128,11 +209,9 @@ impl Replica {
         };
         Visible {
             seen: self.projection.seen,
-            winner: self
-                .projection
-                .winner
-                .as_ref()
-                .map(|winner| (winner.transition.clone(), winner.status.as_str().to_owned())),
+            winner: self.projection.winner.as_ref().map(|winner| {
+                (winner.transition.clone(), winner.status.as_str().to_owned(), winner.place.occurred_at())
+            }),
             refs: self.refs.iter().map(|(key, state)| (key.clone(), content(state))).collect(),
         }
     }
@@ -141,7 +220,7 @@ impl Replica {
 #[derive(Debug, PartialEq)]
 struct Visible {
     seen: Option<Timestamp>,
-    winner: Option<(TransitionId, String)>,
+    winner: Option<(TransitionId, String, Option<UnixNanos>)>,
     refs: Vec<(RefKey, Option<Resolution>)>,
 }
 
@@ -165,10 +244,10 @@ impl LegionRow {
     }
 
     fn from_fact(fact: &Fact) -> Self {
-        let at = fact.first.time.to_text();
+        let at = fact.place().time().to_text();
         match fact.transition() {
             Some(transition) => {
-                let (created_at, status) = (at.clone(), transition.status.as_str().to_owned());
+                let (created_at, status) = (at.clone(), transition.status.as_ref().unwrap().to_string());
                 Self { created_at, updated_at: at, status, ..Self::default() }
             }
             None => Self { deleted_at: at, ..Self::default() },
@@ -188,7 +267,7 @@ proptest! {
     #[test]
     fn joining_is_commutative_associative_and_idempotent(acts in prop::collection::vec((0..3_usize, 0..2_u8), 3)) {
         // One transition id, two contents, three stamps: one stamp with two contents is among them.
-        let of = |(at, variant): (usize, u8)| fact(at, &Act::Transition { id: 0, variant, refs: vec![] });
+        let of = |(at, variant): (usize, u8)| fact(at, &Act::Transition { id: 0, variant, refs: vec![], time: None });
         let facts: Vec<Fact> = acts.into_iter().map(of).collect();
         let join = |left: &Fact, right: &Fact| left.join(right).fact;
         let (a, b, c) = (&facts[0], &facts[1], &facts[2]);
@@ -199,7 +278,7 @@ proptest! {
     }
 
     #[test]
-    fn the_order_and_number_of_arrivals_do_not_matter(acts in acts(), left in picks(), right in picks()) {
+    fn the_order_and_number_of_arrivals_do_not_matter(acts in acts_for_any_order(), left in picks(), right in picks()) {
         let facts = facts(&acts);
         let left = Replica::of(&arrivals(&facts, &left));
         let right = Replica::of(&arrivals(&facts, &right));
@@ -207,13 +286,24 @@ proptest! {
         prop_assert_eq!(left, right);
     }
 
+    /// Also where an id has several contents, times and resolutions.
+    #[test]
+    fn replicas_that_exchange_their_facts_converge(acts in acts(), left in picks(), right in picks()) {
+        let facts = facts(&acts);
+        let [left, right] = [left, right].map(|picks| Replica::of(&arrivals(&facts, &picks)));
+        let [left, right] = [(&left, &right), (&right, &left)].map(|(own, theirs)| {
+            Replica::of(&own.facts().chain(theirs.facts()).cloned().collect::<Vec<_>>())
+        });
+        prop_assert_eq!(left, right);
+    }
+
     /// The explanation agrees with the fold, and names the conflicting transitions.
     #[test]
     fn the_explanation_agrees_with_the_fold(acts in acts(), picks in picks()) {
         let replica = Replica::of(&arrivals(&facts(&acts), &picks));
-        let visible = replica.facts().filter(|fact| Some(fact.first) > replica.projection.tombstone);
+        let visible = replica.facts().filter(|fact| Some(fact.place()) > replica.projection.floor());
         let explanation = explain(visible.clone());
-        let winner = explanation.status.map(|(status, by)| Winner { stamp: by.stamp, transition: by.transition, status });
+        let winner = explanation.status.map(|(status, by)| Winner { place: by.place, transition: by.transition, status });
         prop_assert_eq!(winner, replica.projection.winner.clone());
         let explained: BTreeMap<_, _> =
             explanation.refs.iter().map(|decided| (decided.key.clone(), decided.state())).collect();
@@ -231,7 +321,7 @@ proptest! {
             });
             let standing = decided.resolution.as_ref();
             for (by, resolution) in &decided.disputed {
-                prop_assert!(said(resolution) && by.stamp < decided.by.stamp);
+                prop_assert!(said(resolution) && by.place.stamp() < decided.by.place.stamp());
                 prop_assert!(!resolution.agrees_with(standing.unwrap()));
             }
             let numbers = [1, 2].map(|number| said(&Resolution { number, url: "u".into(), created_at: "2026-04-22T18:04:11Z".into() }));
@@ -287,7 +377,7 @@ proptest! {
     }
 
     #[test]
-    fn a_late_retry_never_wins(acts in acts(), retried in any::<Index>()) {
+    fn a_late_retry_never_wins(acts in acts_for_any_order(), retried in any::<Index>()) {
         let facts = facts(&acts);
         let mut replica = Replica::of(&facts);
         let mut retry = retried.get(&facts).clone();
@@ -310,7 +400,7 @@ proptest! {
         let once = |acts: Vec<Act>| -> Vec<Act> {
             let no_tombstone = acts.into_iter().filter(|act| matches!(act, Act::Transition { .. }));
             let renumber = |(at, act)| match act {
-                Act::Transition { variant, refs, .. } => Act::Transition { id: u8::try_from(at).unwrap(), variant, refs },
+                Act::Transition { variant, refs, time, .. } => Act::Transition { id: u8::try_from(at).unwrap(), variant, refs, time },
                 Act::Tombstone => Act::Tombstone,
             };
             no_tombstone.enumerate().map(renumber).collect()
@@ -335,25 +425,27 @@ proptest! {
     #[test]
     fn a_tombstone_hides_what_is_older_and_nothing_else(acts in acts(), picks in picks()) {
         let replica = Replica::of(&arrivals(&facts(&acts), &picks));
-        let tombstone = replica.projection.tombstone;
-        let newest = replica.transitions.values().max_by_key(|fact| fact.first);
-        let expected = newest.filter(|fact| Some(fact.first) > tombstone);
+        let statuses = replica.transitions.values().filter(|fact| fact.transition().unwrap().status.is_some());
+        let expected = statuses.max_by_key(|fact| fact.place()).filter(|fact| Some(fact.place()) > replica.projection.floor());
         prop_assert_eq!(
             replica.projection.winner.as_ref().map(|winner| &winner.transition),
             expected.and_then(Fact::transition).map(|transition| &transition.id),
         );
     }
 
-    /// Where legion's rule is defined: no exact ties of `updated_at`, and each transition stamped once.
+    /// Where legion's rule is defined: no exact ties of `updated_at`, and each transition stamped once. Its `updated_at` is
+    /// the transition's `occurred_at`, if that has one.
     #[test]
-    fn the_outcome_matches_the_merge_rule_of_legion(kinds in prop::collection::vec(any::<bool>(), 1..12), picks in picks()) {
+    fn the_outcome_matches_the_merge_rule_of_legion(kinds in prop::collection::vec((any::<bool>(), prop::option::of(1..20_u64)), 1..12), picks in picks()) {
         let facts: Vec<Fact> = kinds
             .iter()
             .enumerate()
-            .map(|(at, retire)| {
+            .map(|(at, (retire, earlier))| {
                 let id = u8::try_from(at).unwrap();
-                let act = if *retire { Act::Tombstone } else { Act::Transition { id, variant: 0, refs: vec![] } };
-                fact(at * 2, &act)
+                // Stamps are 20 ns apart, and each time has a remainder of its own.
+                let time = earlier.map(|steps| START + 21 * u64::from(id) + 1 - 20 * steps);
+                let act = if *retire { Act::Tombstone } else { Act::Transition { id, variant: 0, refs: vec![], time } };
+                fact(at * 40, &act)
             })
             .collect();
         let arrivals = arrivals(&facts, &picks);
@@ -363,13 +455,16 @@ proptest! {
         let legion = legion.unwrap();
         let status = ours.projection.winner.as_ref().map(|winner| winner.status.as_str().to_owned());
         prop_assert_eq!((!legion.is_deleted()).then(|| legion.status.clone()), status);
-        prop_assert_eq!(ours.token().unwrap().updated_at().to_text(), legion.effective());
+        let decided_at = ours.projection.winner.as_ref().map(|winner| winner.place).max(ours.projection.floor());
+        prop_assert_eq!(decided_at.unwrap().time().to_text(), legion.effective());
+        if facts.iter().all(|fact| fact.occurred_at.is_none()) {
+            prop_assert_eq!(ours.token().unwrap().updated_at().to_text(), legion.effective());
+        }
     }
 }
 
 #[test]
 fn two_regions_with_the_same_state_hand_out_the_same_token() {
-    let act = |id, refs| Act::Transition { id, variant: 0, refs };
     let facts = facts(&[act(0, vec![(0, None)]), act(1, vec![(0, Some(7))])]);
     let here = Replica::of(&facts);
     let there = Replica::of(&[facts[1].clone(), facts[0].clone()]);
@@ -378,7 +473,6 @@ fn two_regions_with_the_same_state_hand_out_the_same_token() {
 
 #[test]
 fn a_late_older_fact_changes_the_token_and_not_its_stamp() {
-    let act = |id, refs| Act::Transition { id, variant: 0, refs };
     let facts = facts(&[act(0, vec![(0, None)]), act(1, vec![])]);
     let mut replica = Replica::of(&facts[1..]);
     let before = replica.token().unwrap();
@@ -391,7 +485,6 @@ fn a_late_older_fact_changes_the_token_and_not_its_stamp() {
 /// The bytes that go into a digest are part of the contract: two versions in one cluster have to agree on them.
 #[test]
 fn the_digest_of_a_known_state_is_stable() {
-    let act = |id, refs| Act::Transition { id, variant: 0, refs };
     let replica = Replica::of(&facts(&[act(0, vec![(0, None), (1, None)]), act(1, vec![(1, Some(2))])]));
     assert_eq!(
         replica.token().unwrap().to_text(),

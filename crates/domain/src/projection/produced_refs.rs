@@ -1,13 +1,13 @@
 //! Produced refs: one register per key, in which `resolved` is above `pending`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digester::Digester;
 use crate::planted::{self, Bug};
 use crate::timestamp::Timestamp;
 
 /// Names a ref within its artifact: two plain texts of 1 to 256 bytes.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RefKey {
     /// The repository it is opened in.
     pub target_repo: Box<str>,
@@ -139,6 +139,7 @@ fn hash(key: &RefKey, state: &RefState) -> u128 {
 pub struct RefRows {
     loaded: BTreeMap<RefKey, RefState>,
     changed: BTreeMap<RefKey, RefState>,
+    removed: BTreeSet<RefKey>,
     replaced: bool,
 }
 
@@ -157,6 +158,11 @@ impl RefRows {
         self.changed.iter()
     }
 
+    /// The rows to remove, before those that changed are written.
+    pub fn removed(&self) -> impl Iterator<Item = &RefKey> {
+        self.removed.iter()
+    }
+
     /// Whether [`RefRows::changed`] is all there is: every other row of the artifact is to be removed.
     pub const fn is_replaced(&self) -> bool {
         self.replaced
@@ -164,9 +170,16 @@ impl RefRows {
 
     /// Forgets every row.
     pub(super) fn replace(&mut self) {
-        self.loaded.clear();
-        self.changed.clear();
-        self.replaced = true;
+        *self = Self { replaced: true, ..Self::default() };
+    }
+
+    /// Removes one ref, keeping `digest` up to date.
+    pub(super) fn remove(&mut self, digest: &mut RefsDigest, key: &RefKey) {
+        let (changed, loaded) = (self.changed.remove(key), self.loaded.remove(key));
+        if let Some(current) = changed.or(loaded) {
+            digest.remove(key, &current);
+            self.removed.insert(key.clone());
+        }
     }
 
     /// Merges one ref, keeping `digest` up to date. Returns whether two answers of the forge disagree.

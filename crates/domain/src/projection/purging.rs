@@ -38,7 +38,7 @@ pub fn purge_until(now: UnixNanos, retention: Duration) -> UnixNanos {
 impl Projection {
     /// Whether a transition of this artifact is purged with the cutoff `until`.
     ///
-    /// A retry that was stamped after the tombstone stays: its stamp is part of the artifact's token (rule 5).
+    /// A transition that was stamped after the tombstone stays, although it is hidden: its stamp is part of the artifact's token (rule 5).
     pub fn purges(&self, fact: &Fact, until: UnixNanos) -> bool {
         let is_old = |tombstone| self.winner.is_none() && tombstone <= until;
         self.tombstone

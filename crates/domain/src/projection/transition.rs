@@ -1,4 +1,4 @@
-//! A client's intent: parsed, valid, not yet stamped.
+//! The content of a transition: parsed, valid, not yet stamped.
 
 use std::fmt;
 
@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::produced_refs::{RefKey, Resolution};
-use super::token::{NotAToken, Token};
-use crate::id::{ArtifactId, Status, TextRule, TransitionId, check_no_control, check_plain};
+use super::token::NotAToken;
+use crate::id::{ArtifactId, Status, TextRule, TransitionId, check_plain};
 
 pub const PRODUCED_REFS_MAX: usize = 256;
 
@@ -37,7 +37,8 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    pub status: Status,
+    /// `None` for a callback, whose refs are all resolved.
+    pub status: Option<Status>,
     refs: Vec<ProducedRef>,
 }
 
@@ -48,25 +49,6 @@ pub struct ProducedRef {
     pub key: RefKey,
     /// The forge's answer, or `None` while the ref is pending.
     pub resolution: Option<Resolution>,
-}
-
-/// A transition, and the state its emitter last saw.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Submission {
-    pub transition: Transition,
-    /// The token its emitter last saw: the new stamp is to be greater. It is not content.
-    pub after: Option<Token>,
-}
-
-/// A client's unvalidated input.
-#[derive(Debug, Clone, Default)]
-pub struct Draft {
-    pub artifact_id: String,
-    pub transition_id: String,
-    pub status: String,
-    /// At most [`PRODUCED_REFS_MAX`].
-    pub produced_refs: Vec<RefDraft>,
-    pub committed_version: Option<String>,
 }
 
 /// A ref a client sent, before any rule was checked.
@@ -85,13 +67,6 @@ impl RefDraft {
         let resolution = self.resolution.as_ref();
         let answer = resolution.map_or(0, |(_, url, created_at)| url.len() + created_at.len());
         self.target_repo.len() + self.idempotency_key.len() + answer
-    }
-
-    /// Whether date and time are separated by anything but a T or a space. The time parser allows that, and stored facts may have it, so
-    /// only new input is refused for it.
-    fn has_bad_time_separator(&self) -> bool {
-        let between = self.resolution.as_ref().and_then(|(.., created_at)| created_at.as_bytes().get(10));
-        between.is_some_and(|between| !b"Tt ".contains(between))
     }
 }
 
@@ -116,6 +91,12 @@ pub enum Rule {
     Number { actual: u64 },
     #[error("must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]
     NotATime,
+    #[error(
+        "must be an RFC 3339 time from 1970 on, with at most nine digits of a second, such as 2026-04-22T18:04:11Z"
+    )]
+    NotAnInstant,
+    #[error("is missing: only a callback has no status, and it has one or more refs that are all resolved")]
+    NoStatus,
     /// The ref stands in the same request already.
     #[error("repeats produced_refs[{first}]: one transition may hold a ref once as pending and once as resolved")]
     Repeated {
@@ -127,29 +108,8 @@ pub enum Rule {
 }
 
 impl Invalid {
-    fn new(field: impl fmt::Display, rule: impl Into<Rule>) -> Self {
+    pub(super) fn new(field: impl fmt::Display, rule: impl Into<Rule>) -> Self {
         Self { field: field.to_string(), rule: rule.into() }
-    }
-}
-
-impl Submission {
-    /// Checks every rule of a draft.
-    ///
-    /// # Errors
-    /// The first field that breaks its rule.
-    pub fn parse(draft: Draft) -> Result<Self, Invalid> {
-        let after = draft
-            .committed_version
-            .map(|text| Token::parse(&text).map_err(|error| Invalid::new("committed_version", error)))
-            .transpose()?;
-        // Stored facts may have control characters, so this applies only to new input. A line feed would break a row in a listing.
-        check_no_control(&draft.status).map_err(|rule| Invalid::new("status", rule))?;
-        let bad_time = draft.produced_refs.iter().position(RefDraft::has_bad_time_separator);
-        let transition = Transition::parse(draft.artifact_id, draft.transition_id, draft.status, draft.produced_refs)?;
-        match bad_time {
-            Some(index) => Err(Invalid::new(format_args!("produced_refs[{index}].created_at"), Rule::NotATime)),
-            None => Ok(Self { transition, after }),
-        }
     }
 }
 
@@ -164,9 +124,26 @@ impl Transition {
         status: String,
         produced_refs: Vec<RefDraft>,
     ) -> Result<Self, Invalid> {
+        Self::parse_any(artifact_id, transition_id, Some(status), produced_refs)
+    }
+
+    /// The same, where no status makes it a callback.
+    ///
+    /// # Errors
+    /// The first field that breaks its rule.
+    pub fn parse_any(
+        artifact_id: String,
+        transition_id: String,
+        status: Option<String>,
+        produced_refs: Vec<RefDraft>,
+    ) -> Result<Self, Invalid> {
         let artifact = ArtifactId::parse(artifact_id).map_err(|rule| Invalid::new("artifact_id", rule))?;
         let id = TransitionId::parse(transition_id).map_err(|rule| Invalid::new("transition_id", rule))?;
-        let status = Status::parse(status).map_err(|rule| Invalid::new("status", rule))?;
+        let status = status.map(Status::parse).transpose().map_err(|rule| Invalid::new("status", rule))?;
+        let only_resolves = !produced_refs.is_empty() && produced_refs.iter().all(|draft| draft.resolution.is_some());
+        if status.is_none() && !only_resolves {
+            return Err(Invalid::new("status", Rule::NoStatus));
+        }
         if produced_refs.len() > PRODUCED_REFS_MAX {
             return Err(Invalid::new("produced_refs", Rule::TooMany { actual: produced_refs.len() }));
         }
@@ -182,17 +159,71 @@ impl Transition {
         Ok(Self { artifact, id, status, refs: in_canonical_order(refs)? })
     }
 
-    /// Whether the two say the same: a retry may write the time of a ref in another way.
-    pub fn means(&self, other: &Self) -> bool {
-        let same = |(own, theirs): (&ProducedRef, &ProducedRef)| {
-            own.key == theirs.key
-                && match (&own.resolution, &theirs.resolution) {
-                    (Some(own), Some(theirs)) => own.means(theirs),
-                    (own, theirs) => own.is_none() && theirs.is_none(),
+    /// Whether the two have the same id, artifact, status and keys of refs. They can differ in how far the refs are resolved.
+    pub fn is_same_transition(&self, other: &Self) -> bool {
+        let heads = [self, other].map(|of| (&of.artifact, &of.id, &of.status));
+        let [own, theirs] = [self, other].map(|of| of.ref_states().map(|produced| &produced.key));
+        heads[0] == heads[1] && own.eq(theirs)
+    }
+
+    /// Merges the refs of a later acceptance of [the same transition](Self::is_same_transition). Also returns the refs that the two resolve
+    /// differently. `None` if it is another transition, or if the result would be larger than a transition may be.
+    ///
+    /// Resolved beats pending. Two resolutions have the same effective stamp here, so the greater number wins: forges count upwards.
+    pub fn merge(&self, later: &Self) -> Option<(Self, Vec<RefKey>)> {
+        if !self.is_same_transition(later) {
+            return None;
+        }
+        let (mut refs, mut disputes) = (Vec::new(), Vec::new());
+        for (own, theirs) in self.forms_of_refs().zip(later.forms_of_refs()) {
+            let [own_state, their_state] = [own, theirs].map(|forms| &forms[forms.len() - 1]);
+            let state = match (&own_state.resolution, &their_state.resolution) {
+                (Some(own), Some(theirs)) if own.agrees_with(theirs) => own_state,
+                (Some(_), Some(_)) => {
+                    disputes.push(own_state.key.clone());
+                    own_state.max(their_state)
                 }
-        };
-        let heads = |of: &Self| (of.artifact.clone(), of.id.clone(), of.status.clone(), of.refs.len());
-        heads(self) == heads(other) && self.refs.iter().zip(&other.refs).all(same)
+                _ => own_state.max(their_state),
+            };
+            // A ref that was posted in both forms keeps them.
+            if own.len() > 1 || theirs.len() > 1 {
+                refs.push(ProducedRef { key: state.key.clone(), resolution: None });
+            }
+            refs.push(state.clone());
+        }
+        let merged = Self { refs, artifact: self.artifact.clone(), id: self.id.clone(), status: self.status.clone() };
+        let fits = merged.refs.len() <= PRODUCED_REFS_MAX && merged.refs_text_bytes() <= REFS_TEXT_BYTES_MAX;
+        fits.then_some((merged, disputes))
+    }
+
+    /// The refs that this transition resolves, and `other` does not.
+    pub fn resolved_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a RefKey, &'a Resolution)> {
+        self.resolutions().filter(|(key, _)| other.resolution_of(key).is_none())
+    }
+
+    /// The refs that it resolves, by key.
+    pub fn resolutions(&self) -> impl Iterator<Item = (&RefKey, &Resolution)> {
+        self.refs.iter().filter_map(|produced| Some((&produced.key, produced.resolution.as_ref()?)))
+    }
+
+    pub fn resolution_of(&self, key: &RefKey) -> Option<&Resolution> {
+        self.state_of(key)?.resolution.as_ref()
+    }
+
+    /// One ref for each key: the resolved form, if it has both.
+    pub fn ref_states(&self) -> impl Iterator<Item = &ProducedRef> {
+        self.forms_of_refs().filter_map(<[ProducedRef]>::last)
+    }
+
+    /// The one of [`Self::ref_states`] with this key.
+    pub fn state_of(&self, key: &RefKey) -> Option<&ProducedRef> {
+        let up_to_key = &self.refs[..self.refs.partition_point(|produced| produced.key <= *key)];
+        up_to_key.last().filter(|produced| produced.key == *key)
+    }
+
+    /// For each key, its one or two forms.
+    fn forms_of_refs(&self) -> impl Iterator<Item = &[ProducedRef]> {
+        self.refs.chunk_by(|one, next| one.key == next.key)
     }
 
     /// The refs, ordered by key, pending before resolved; of each key at most one of either form.
@@ -246,127 +277,5 @@ impl ProducedRef {
         };
         let key = RefKey { target_repo: draft.target_repo.into(), idempotency_key: draft.idempotency_key.into() };
         Ok(Self { key, resolution })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn draft() -> Draft {
-        Draft {
-            artifact_id: "spec".into(),
-            transition_id: "t-1".into(),
-            status: "in_review".into(),
-            ..Draft::default()
-        }
-    }
-
-    fn pending(key: &str) -> RefDraft {
-        RefDraft { target_repo: "acme/web".into(), idempotency_key: key.into(), resolution: None }
-    }
-
-    fn resolved(key: &str, number: u64) -> RefDraft {
-        let resolution = Some((number, "https://forge.example/1".into(), "2026-04-22T18:04:11Z".into()));
-        RefDraft { resolution, ..pending(key) }
-    }
-
-    fn field_of(change: impl FnOnce(&mut Draft)) -> String {
-        let mut draft = draft();
-        change(&mut draft);
-        Submission::parse(draft).expect_err("the draft breaks a rule").field
-    }
-
-    #[test]
-    fn control_characters_are_refused_in_a_new_status_but_read_from_a_stored_one() {
-        for status in ["open\nmerged", "merged\0", "\u{7f}", "\u{85}"] {
-            let told = Submission::parse(Draft { status: status.into(), ..draft() }).unwrap_err();
-            assert!(told.to_string().starts_with("status must not contain control characters"), "{told}");
-            assert!(Transition::parse("spec".into(), "t-1".into(), status.into(), Vec::new()).is_ok());
-        }
-    }
-
-    #[test]
-    fn the_order_of_refs_does_not_affect_equality() {
-        let parse = |refs| Submission::parse(Draft { produced_refs: refs, ..draft() }).unwrap().transition;
-        assert_eq!(
-            parse(vec![pending("b"), resolved("a", 1), pending("a")]),
-            parse(vec![pending("a"), pending("b"), resolved("a", 1)]),
-        );
-    }
-
-    #[test]
-    fn one_instant_may_be_written_in_several_ways() {
-        let parse = |time: &str| {
-            let mut produced = resolved("a", 1);
-            produced.resolution.as_mut().unwrap().2 = time.into();
-            Submission::parse(Draft { produced_refs: vec![produced], ..draft() })
-                .map(|submission| submission.transition)
-        };
-        let first = parse("2026-04-22T18:04:11Z").unwrap();
-        for same in
-            ["2026-04-22T18:04:11.000Z", "2026-04-22T20:04:11+02:00", "2026-04-22t18:04:11z", "2026-04-22 18:04:11Z"]
-        {
-            let same = parse(same).unwrap();
-            assert!(same != first && same.means(&first), "{same:?}");
-        }
-        assert!(!parse("2026-04-22T18:04:11.001Z").unwrap().means(&first));
-        for none in ["2026-04-22_18:04:11Z", "2026-04-22", "1776881051"] {
-            assert_eq!(parse(none).unwrap_err().rule, Rule::NotATime, "{none}");
-        }
-    }
-
-    #[test]
-    fn a_time_that_was_accepted_before_the_rule_is_read_from_stores() {
-        let mut stored = resolved("a", 1);
-        stored.resolution.as_mut().unwrap().2 = "2026-04-22_18:04:11Z".into();
-        let Draft { artifact_id, transition_id, status, .. } = draft();
-        assert!(Transition::parse(artifact_id, transition_id, status, vec![stored]).is_ok());
-    }
-
-    #[test]
-    fn each_broken_rule_names_its_field() {
-        assert_eq!(field_of(|draft| draft.artifact_id.clear()), "artifact_id");
-        assert_eq!(field_of(|draft| draft.transition_id = "é".into()), "transition_id");
-        assert_eq!(field_of(|draft| draft.status = "x".repeat(65)), "status");
-        assert_eq!(field_of(|draft| draft.committed_version = Some("x".into())), "committed_version");
-        assert_eq!(field_of(|draft| draft.produced_refs = vec![pending("k"); 257]), "produced_refs");
-        let url = |at: usize| {
-            let mut draft = resolved(&at.to_string(), 1);
-            draft.resolution.as_mut().unwrap().1 = "u".repeat(600);
-            draft
-        };
-        assert_eq!(field_of(|draft| draft.produced_refs = (0..256).map(url).collect()), "produced_refs");
-        assert_eq!(
-            field_of(|draft| draft.produced_refs = vec![pending("a"), pending("b"), pending("a")]),
-            "produced_refs[2]",
-        );
-        assert_eq!(field_of(|draft| draft.produced_refs = vec![pending("")]), "produced_refs[0].idempotency_key");
-        assert_eq!(
-            field_of(|draft| draft.produced_refs = vec![pending("a"), resolved("b", 0)]),
-            "produced_refs[1].number",
-        );
-        let with = |change: fn(&mut (u64, String, String))| {
-            let mut draft = resolved("a", 1);
-            draft.resolution.as_mut().map(change).expect("resolved");
-            draft
-        };
-        assert_eq!(
-            field_of(|draft| draft.produced_refs = vec![with(|resolution| resolution.1.clear())]),
-            "produced_refs[0].url",
-        );
-        let long_time = format!("2026-04-22T18:04:11.{}Z", "0".repeat(64));
-        assert_eq!(
-            field_of(|draft| {
-                let mut late = resolved("a", 1);
-                late.resolution.as_mut().unwrap().2 = long_time.clone();
-                draft.produced_refs = vec![late];
-            }),
-            "produced_refs[0].created_at",
-        );
-        assert_eq!(
-            field_of(|draft| draft.produced_refs = vec![with(|resolution| resolution.2 = "yesterday".into())]),
-            "produced_refs[0].created_at",
-        );
     }
 }

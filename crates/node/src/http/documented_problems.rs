@@ -40,8 +40,8 @@ macro_rules! problems {
 
 problems! {
     OfTransition: NotJson, SlowBody, MethodNotAllowed, UnknownPendingRef, TransitionConflict, ResolvedRefConflict,
-        ProjectionMoved, TooLarge, UnsupportedMediaType, InvalidField, MigrationPending, ClockFenced, UnverifiableRef, UnderReplicated,
-        DiskFull, QuotaExceeded;
+        ProjectionMoved, TooLarge, UnsupportedMediaType, InvalidField, MigrationPending, ClockFenced, AheadOfClock, UnverifiableRef,
+        UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
     OfBatch: SlowBody, MethodNotAllowed, UnsupportedMediaType, MigrationPending, ClockFenced;
     OfCursor: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField, NotYetReplicated;
     OfArtifact: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField;

@@ -73,13 +73,22 @@ pub(crate) const OPERATOR_RETRY: Duration = Duration::from_secs(30);
 /// How long where the store helps itself, which it tries every second.
 const STORE_RETRY: Duration = Duration::from_secs(2);
 
+/// A time that is up to this far ahead is taken for a difference of clocks, and beyond for a mistake.
+const AHEAD_RETRIED_MAX: Duration = Duration::from_secs(60);
+
 impl From<WriteError> for ApiError {
     fn from(error: WriteError) -> Self {
         let detail = error.to_string();
         match error {
             WriteError::Refused(refusal) => refusal.into(),
-            // This is the only stamp in a client's request.
-            WriteError::FromTheFuture(drift) => invalid("committed_version", format!("is {drift}")),
+            WriteError::AheadOfClock { field, drift, .. } if drift.ahead <= AHEAD_RETRIED_MAX => {
+                let wait = Duration::from_secs((drift.ahead - drift.drift_max).as_secs() + 1);
+                Self::new(Kind::AheadOfClock, detail).in_field(field).retry_after(wait)
+            }
+            WriteError::AheadOfClock { field, .. } => Self::new(Kind::InvalidField, detail).in_field(field),
+            WriteError::UpgradeNeeded { .. } => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
+            // A fact of a peer, which read repair has fetched.
+            WriteError::FromTheFuture(_) => Self::new(Kind::UnverifiableRef, detail).retry_after(STORE_RETRY),
             WriteError::NotProjected => Self::not_projected(),
             WriteError::QuotaExceeded { .. } => Self::new(Kind::QuotaExceeded, detail),
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),
@@ -107,7 +116,7 @@ impl From<Refusal> for ApiError {
         let kind = match refusal {
             Refusal::TransitionConflict => Kind::TransitionConflict,
             Refusal::Moved { .. } => Kind::ProjectionMoved,
-            Refusal::UnknownPendingRef { .. } => Kind::UnknownPendingRef,
+            Refusal::UnknownPendingRef { .. } | Refusal::HiddenRef { .. } => Kind::UnknownPendingRef,
             Refusal::ResolvedRefConflict { .. } => Kind::ResolvedRefConflict,
         };
         Self::new(kind, refusal.to_string())

@@ -16,7 +16,9 @@ pub(crate) use body::{
 pub(crate) use callers::{Operator, ProjectionReader, TenantReader};
 pub(crate) use condition::{expectation, expected_version, matches_none};
 pub(crate) use json::{from_json, submission};
-pub(crate) use parameters::{NoQuery, Parameters, Query, Texts, any_text, number, parameters, path, time};
+pub(crate) use parameters::{
+    NoQuery, Parameters, Query, Texts, any_text, number, parameters, path, time, true_or_false,
+};
 pub(crate) use percent::segment_text;
 pub(crate) use request_preferences::{
     IDEMPOTENCY_KEY, PREFER, RESPOND_ASYNC, Wait, acknowledgements, command_id, command_id_text, keeps_order,

@@ -30,6 +30,7 @@ pub(crate) enum List {
     Queues,
     Repositories,
     Requests,
+    Retirements,
     Revisions,
 }
 
@@ -51,6 +52,7 @@ impl List {
             Self::Queues => 'q',
             Self::Repositories => 'g',
             Self::Requests => 'v',
+            Self::Retirements => 'b',
             Self::Revisions => 'r',
         }
     }

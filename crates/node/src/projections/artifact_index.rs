@@ -109,9 +109,7 @@ impl ArtifactIndex {
         let page = projections.facts(after, PAGE_BYTES, |_, _| true).await?.expect("the position is of this feed");
         for (_, bytes) in &page.facts {
             let StoredFact { tenant, fact } = decode_fact(bytes)?;
-            if let Some(transition) = fact.transition() {
-                tenants.entry(tenant).or_default().insert(fact.first, transition);
-            }
+            tenants.entry(tenant).or_default().insert(&fact);
         }
         self.up_to.store(page.up_to, Ordering::Relaxed);
         Ok(())

@@ -2,6 +2,10 @@
 //!
 //! An import stamps anew, in the order of its lines. So they are in the order of their stamps, whatever the order in which this node got
 //! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out.
+//!
+//! If a transition of an artifact has an `occurred_at`, all of that artifact get one: a new stamp would put the others after it.
+
+mod artifact;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
@@ -11,8 +15,6 @@ use std::sync::Arc;
 use std::thread;
 
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::Transition;
-use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::directory::{Directory, DirectoryError, EngineKind};
 use plimsoll_store::engine::EngineOptions;
@@ -20,11 +22,12 @@ use plimsoll_store::error::ReadError;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::{Position, Projections};
-use plimsoll_wire::http::v1::{PostTransition, ProducedRef};
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
 use thiserror::Error;
 
+use self::artifact::Artifact;
 use crate::platform::system_time;
 
 /// Most reads are sequential.
@@ -111,26 +114,21 @@ async fn write(projections: &Projections, folder: &Path) -> Result<Exported, Exp
         return Err(failed(io::Error::new(io::ErrorKind::AlreadyExists, "the folder is not empty")));
     }
     let mut reader = Reader { projections, pages: VecDeque::new() };
-    let (mut order, mut retired) = (Vec::new(), BTreeMap::<(TenantId, ArtifactId), Timestamp>::new());
+    let (mut order, mut artifacts) = (Vec::new(), BTreeMap::<(TenantId, ArtifactId), Artifact>::new());
     let mut at = 0;
     while let Some((sequence, StoredFact { tenant, fact })) = reader.next(at).await? {
         at = sequence;
-        if fact.transition().is_some() {
-            order.push((fact.first, sequence));
-        } else {
-            let latest = retired.entry((tenant, fact.artifact().clone())).or_insert(fact.first);
-            *latest = (*latest).max(fact.first);
-        }
+        order.push((fact.first, sequence));
+        artifacts.entry((tenant, fact.artifact().clone())).or_default().observe(&fact);
     }
     order.sort_unstable();
     let mut files = Files::new(&unfinished);
     let mut transitions = 0;
-    for (stamp, sequence) in order {
-        let Some((_, stored)) = reader.next(sequence - 1).await? else { continue };
-        let Some(transition) = stored.fact.transition() else { continue };
-        let artifact = (stored.tenant.clone(), transition.artifact.clone());
-        if retired.get(&artifact).is_none_or(|retired| *retired < stamp) {
-            files.write(&stored.tenant, transition).map_err(failed)?;
+    for (_, sequence) in order {
+        let Some((_, StoredFact { tenant, fact })) = reader.next(sequence - 1).await? else { continue };
+        let Some(artifact) = artifacts.get_mut(&(tenant.clone(), fact.artifact().clone())) else { continue };
+        for line in artifact.lines(&fact) {
+            files.write(&tenant, &line).map_err(failed)?;
             transitions += 1;
         }
     }
@@ -203,9 +201,9 @@ impl<'a> Files<'a> {
         Self { folder, all: BTreeSet::new(), open: BTreeMap::new() }
     }
 
-    fn write(&mut self, tenant: &TenantId, transition: &Transition) -> io::Result<()> {
+    fn write(&mut self, tenant: &TenantId, line: &NewTransition) -> io::Result<()> {
         let file = self.file(tenant)?;
-        serde_json::to_writer(&mut *file, &posted(transition))?;
+        serde_json::to_writer(&mut *file, line)?;
         writeln!(file)
     }
 
@@ -240,24 +238,10 @@ impl<'a> Files<'a> {
     }
 }
 
-/// A transition as it was posted.
-pub(crate) fn posted(transition: &Transition) -> PostTransition {
-    let refs = transition.refs().iter();
-    PostTransition {
-        artifact_id: transition.artifact.to_string(),
-        transition_id: transition.id.to_string(),
-        status: transition.status.to_string(),
-        produced_refs: refs
-            .map(|produced| ProducedRef::from_parts(&produced.key, produced.resolution.as_ref()))
-            .collect(),
-        committed_version: None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use plimsoll_domain::projection::{Body, Fact};
-    use plimsoll_domain::timestamp::UnixNanos;
+    use plimsoll_domain::projection::{Body, Fact, Transition};
+    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
     use plimsoll_store::engine::memory::Memory;
 
     use super::*;
@@ -296,7 +280,7 @@ mod tests {
         let file = folder.path().join("acme.ndjson");
         assert_eq!(exported, Exported { transitions: 4, files: vec![file.clone()] });
         let lines = fs::read_to_string(file).unwrap();
-        let posts = lines.lines().map(|line| serde_json::from_str::<PostTransition>(line).unwrap().transition_id);
+        let posts = lines.lines().map(|line| serde_json::from_str::<NewTransition>(line).unwrap().transition_id);
         assert_eq!(posts.collect::<Vec<_>>(), ["first", "second", "third", "back"]);
         assert!(
             matches!(write(&projections, folder.path()).await, Err(ExportError::Write { .. })),

@@ -86,9 +86,8 @@ mod tests {
         let draft = Draft {
             artifact_id: artifact.into(),
             transition_id: format!("t-{nanos}").as_str().into(),
-            status: "new".into(),
-            produced_refs: Vec::new(),
-            committed_version: None,
+            status: Some("new".into()),
+            ..Draft::default()
         };
         old(nanos, Body::Transition(Submission::parse(draft).unwrap().transition))
     }

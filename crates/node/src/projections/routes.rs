@@ -31,6 +31,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))
+        .routes(routes!(retirement::list_retirements))
         .routes(routes!(cursor::get_cursor))
         .routes(routes!(history::get_history))
         .routes(routes!(conflicts::get_conflicts))

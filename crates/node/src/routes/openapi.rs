@@ -1,6 +1,6 @@
 //! The OpenAPI description, generated from the attributes of the handlers so that the two cannot drift apart.
 
-use plimsoll_wire::http::v1::{BatchLine, Change, PostTransition, TokenAndTime};
+use plimsoll_wire::http::v1::{BatchLine, Change, NewTransition, TokenAndTime};
 use plimsoll_wire::problem::Problem;
 use utoipa::openapi::path::{Operation, ParameterIn};
 use utoipa::openapi::schema::SchemaType;
@@ -42,7 +42,7 @@ pub(super) fn base() -> OpenApi {
             scope `backup`."),
         (name = "operations", description = "For supervisors, load balancers and Prometheus. No API token is needed."),
     ),
-    components(schemas(Problem, PostTransition, BatchLine, Change, TokenAndTime)),
+    components(schemas(Problem, NewTransition, BatchLine, Change, TokenAndTime)),
     security(("bearer" = [])),
     modifiers(&Bearer),
 )]

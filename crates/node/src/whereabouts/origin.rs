@@ -51,7 +51,7 @@ pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whol
 
 fn add_artifact(id: &ArtifactId, Whole { winner, .. }: &Whole, report: &mut Report) {
     let step =
-        report.add(StepKind::Tracked, StepState::Other, Some(winner.stamp.time), format!("{id}: {}", winner.status));
+        report.add(StepKind::Tracked, StepState::Other, Some(winner.place.time()), format!("{id}: {}", winner.status));
     step.state = winner.status.to_string();
     step.name = Some(id.to_string());
 }

@@ -91,6 +91,25 @@ impl Projections {
         Ok(held)
     }
 
+    /// The stored facts with these keys, as of the latest commit.
+    pub fn facts_by_key(&self, keys: &[FactKey]) -> Result<Vec<Option<StoredFact>>, ReadError> {
+        let fact = |key: &FactKey| {
+            let Some(value) = self.engine.get(Table::Identity, &key.bytes())? else { return Ok(None) };
+            Ok(self.fact_of((key.bytes().to_vec(), value))?.map(|(.., stored)| stored))
+        };
+        keys.iter().map(fact).collect()
+    }
+
+    /// Which of these facts a fact on the disk here [covers](plimsoll_domain::projection::Fact::covers).
+    pub async fn covered(&self, facts: &[StoredFact]) -> Result<Vec<bool>, ReadError> {
+        let keys: Vec<FactKey> = facts.iter().map(|stored| FactKey::of(&stored.tenant, &stored.fact)).collect();
+        let here = self.facts_by_key(&keys)?;
+        self.synced().await?;
+        let covers =
+            |(here, asked): (Option<StoredFact>, &StoredFact)| here.is_some_and(|here| here.fact.covers(&asked.fact));
+        Ok(here.into_iter().zip(facts).map(covers).collect())
+    }
+
     /// The digests of the facts of a range with greater keys than `after`, in the order of keys, at most `limit`: as of
     /// the latest commit.
     pub fn digests_in(&self, range: Range, after: Option<FactKey>, limit: usize) -> Result<Vec<u64>, ReadError> {

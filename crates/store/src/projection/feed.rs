@@ -87,8 +87,8 @@ impl Projections {
         Ok(Changes { artifacts, next: self.position_at(reached) })
     }
 
-    /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Facts of peers do
-    /// not count; all facts from before the store was opened do.
+    /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Facts with a single
+    /// stamp of a peer do not count; all facts from before the store was opened do.
     pub fn may_have_own_after(&self, sequence: u64) -> bool {
         self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
     }

@@ -12,7 +12,7 @@
 //! | Log | sequence of the first | a pack: facts of consecutive sequences, each with its tenant |
 //! | Identity | `FactKey`: hash of tenant and transition id, or of tenant and artifact for its tombstone | location: sequence, and offset in its pack |
 //! | Head | tenant 0 artifact | projection, its latest sequence, its newest history, its refs while they are few |
-//! | History | hash of tenant and artifact, effective stamp | location of an entry that is not in the head |
+//! | History | hash of tenant and artifact, place | location of an entry that is not in the head |
 //! | Ref | hash of tenant and artifact, hash of the ref's key | the ref's key and state, where they are not in the head |
 //!
 //! A fact is stored once, in the log, in the order of commits: the log is the change feed. Everything else points into
@@ -25,12 +25,15 @@
 //! record names its owner, so that two names with one hash, unlikely once in 10^11 stores of 10^9 artifacts, are an error and not a
 //! confusion.
 
+use std::ops::Bound;
+
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::RefKey;
+use plimsoll_domain::projection::{Place, RefKey};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::v2::StoredHistory;
 
-use crate::engine::{Engine, Table};
+use crate::engine::{Engine, KeyRange, Table};
 use crate::error::ReadError;
 
 /// Meta: the format of the store, a number.
@@ -60,9 +63,7 @@ pub(crate) const BINDING: &[u8] = b"binding";
 /// Meta: the prefix of the tombstones that an earlier version had listed to purge.
 pub(crate) const FORGET_PREFIX: &[u8] = b"forget/";
 
-const STAMP_BYTES: usize = 16;
-
-/// Of the hash of an artifact, which a stamp or the hash of a ref follows.
+/// Of the hash of an artifact, which a place or the hash of a ref follows.
 const ARTIFACT_HASH_BYTES: usize = 12;
 
 /// Of the hash of a ref among those of its artifact.
@@ -160,19 +161,42 @@ pub(crate) fn of_artifact(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     hash::<ARTIFACT_HASH_BYTES>("artifact", tenant.as_str(), artifact.as_str()).to_vec()
 }
 
-/// History: the fact of an artifact with an effective stamp; `prefix` is [`of_artifact`].
-pub(crate) fn history(prefix: &[u8], stamp: Timestamp) -> Vec<u8> {
-    [prefix, &stamp.time.get().to_be_bytes(), &stamp.node.number().to_be_bytes()].concat()
+/// History: the fact of an artifact at a place; `prefix` is [`of_artifact`].
+///
+/// A place without a writer's time is its stamp. Otherwise the stamp follows that time and the greatest node id, so that it sorts after
+/// all places that were stamped at that time.
+pub(crate) fn history(prefix: &[u8], place: Place) -> Vec<u8> {
+    let bytes = |time: UnixNanos, node: u64| [time.get(), node].into_iter().flat_map(u64::to_be_bytes);
+    let occurred_at = place.occurred_at().into_iter().flat_map(|time| bytes(time, u64::MAX));
+    prefix.iter().copied().chain(occurred_at).chain(bytes(place.stamp().time, place.stamp().node.number())).collect()
 }
 
-/// The effective stamp of a key of the history.
-pub(crate) fn history_stamp(key: &[u8]) -> Option<Timestamp> {
-    let (_, stamp) = key.split_at_checked(key.len().checked_sub(STAMP_BYTES)?)?;
-    let (time, node) = stamp.split_at(STAMP_BYTES / 2);
-    Some(Timestamp {
-        time: UnixNanos::new(u64::from_be_bytes(time.try_into().ok()?)),
-        node: NodeId::new(u64::from_be_bytes(node.try_into().ok()?)),
-    })
+/// The place of a key of the history.
+pub(crate) fn history_place(key: &[u8]) -> Option<Place> {
+    let (numbers, []) = key.get(ARTIFACT_HASH_BYTES..)?.as_chunks() else { return None };
+    let time = |bytes: &[u8; 8]| UnixNanos::new(u64::from_be_bytes(*bytes));
+    let stamp = |at, node: &[u8; 8]| Timestamp { time: time(at), node: NodeId::new(u64::from_be_bytes(*node)) };
+    match numbers {
+        [at, node] => Some(stamp(at, node).into()),
+        [occurred_at, _, at, node] => Some(Place::new(Some(time(occurred_at)), stamp(at, node))),
+        _ => None,
+    }
+}
+
+/// History: the entries after `after` and before `before` that are not in the head; `None` if there can be none.
+pub(crate) fn history_range(
+    prefix: &[u8],
+    in_head: &StoredHistory,
+    after: Option<Place>,
+    before: Option<Place>,
+) -> Option<KeyRange> {
+    let apart = in_head.apart.filter(|apart| Some(*apart) > after)?;
+    let start = after.map_or_else(|| Bound::Included(prefix.to_vec()), |after| Bound::Excluded(history(prefix, after)));
+    let end = match before.filter(|before| *before <= apart) {
+        Some(before) => Bound::Excluded(history(prefix, before)),
+        None => Bound::Included(history(prefix, apart)),
+    };
+    Some(KeyRange { start, end })
 }
 
 /// Ref: one ref of an artifact; `prefix` is [`of_artifact`].
@@ -202,7 +226,20 @@ mod tests {
         assert_eq!((leaves_block(&leaves(b'/')), leaves_block(LEAVES)), (Some(b'/'), None));
         assert_eq!(head_artifact(&tenant, &head(&tenant, &artifact)), Some("a/b"));
         assert_eq!(names_of_head(&head(&tenant, &artifact)), Some((tenant.clone(), artifact.clone())));
-        assert_eq!(history_stamp(&history(&of_artifact(&tenant, &artifact), stamp)), Some(stamp));
+        for place in [stamp.into(), Place::new(Some(UnixNanos::new(3)), stamp)] {
+            assert_eq!(history_place(&history(&of_artifact(&tenant, &artifact), place)), Some(place));
+        }
+    }
+
+    #[test]
+    fn keys_of_the_history_sort_as_places_do() {
+        let mut places = Vec::new();
+        for (time, node) in [(5, 0), (5, u64::MAX), (6, 0), (6, u64::MAX), (7, 1)] {
+            let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) };
+            places.extend((4..=time).map(|occurred_at| Place::new(Some(UnixNanos::new(occurred_at)), stamp)));
+        }
+        places.sort();
+        assert!(places.iter().map(|place| history(b"artifact", *place)).is_sorted_by(|one, next| one < next));
     }
 
     #[test]

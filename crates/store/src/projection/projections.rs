@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId, TransitionId};
+use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
     Expectation, FactKey, Fingerprint, Horizon, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
@@ -133,9 +133,16 @@ impl Projections {
         Ok(Enqueued { reply, writes, shared: Arc::clone(&self.shared) })
     }
 
-    /// Retires an artifact with a tombstone.
-    pub async fn retire(&self, tenant: &TenantId, artifact: ArtifactId, expectation: Expectation) -> Outcome {
-        let outcomes = self.write(Work::Retire(tenant.clone(), artifact, expectation), WhenFull::Refuse).await?;
+    /// Retires an artifact with a tombstone. For `author`, see [`Post::author`].
+    pub async fn retire(
+        &self,
+        tenant: &TenantId,
+        artifact: ArtifactId,
+        expectation: Expectation,
+        author: Option<Author>,
+    ) -> Outcome {
+        let outcomes =
+            self.write(Work::Retire(tenant.clone(), artifact, expectation, author), WhenFull::Refuse).await?;
         outcomes.into_iter().next().unwrap_or(Err(WriteError::Failed(StoreFailure::Closed)))
     }
 

@@ -182,7 +182,7 @@ fn a_directory_that_cannot_be_made_is_a_clear_error() {
 async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
     let (engine, gate) = gated();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
-    let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any);
+    let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author());
     store.accept(draft("spec", "t-1", "draft")).await;
     retire().await.unwrap();
     store.accept(draft("spec", "t-2", "draft")).await;

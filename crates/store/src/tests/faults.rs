@@ -30,7 +30,7 @@ async fn revived() -> (Countdown, Fixture) {
     let (engine, countdown) = flaky();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     store.accept(draft("a", "t-0", "x")).await;
-    store.projections.retire(&store.tenant, artifact("a"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await.unwrap();
     let refs = (0..6).map(|key| pending(&key.to_string())).collect();
     store.accept(with_refs(draft("a", "t-1", "x"), refs)).await;
     store.close();
@@ -66,8 +66,9 @@ async fn fail_each_read(write: impl AsyncFn(&Fixture) -> Outcome) -> usize {
 
 #[tokio::test]
 async fn a_retirement_that_cannot_be_decided_leaves_nothing() {
-    let reads =
-        fail_each_read(async |store| store.projections.retire(&store.tenant, artifact("a"), Expectation::Any).await);
+    let reads = fail_each_read(async |store| {
+        store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await
+    });
     assert!(reads.await >= 5, "head, tombstone, its pack, usage and refs are read");
 }
 
@@ -128,7 +129,7 @@ async fn a_purge_that_cannot_be_finished_goes_on_later() {
     for nth in 1.. {
         let (countdown, store) = revived().await;
         store.accept(draft("a", "t-2", "y")).await;
-        store.projections.retire(&store.tenant, artifact("a"), Expectation::Any).await.unwrap();
+        store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await.unwrap();
         store.pass(1);
         countdown.store(nth, Ordering::SeqCst);
         // What cannot be read is logged.

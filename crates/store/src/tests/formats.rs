@@ -4,7 +4,7 @@ use plimsoll_wire::record::v1;
 
 use super::*;
 use crate::engine::{Batch, Table};
-use crate::format::{CURRENT, FormatError, Migration, Run, migrate};
+use crate::format::{CURRENT, FormatError, Migration, OLDEST, Run, migrate};
 use crate::projection::layout;
 
 fn set_format(engine: &Memory, number: u64) {
@@ -30,8 +30,8 @@ async fn a_newer_format_is_refused() {
 fn a_format_from_before_the_first_release_is_refused_with_the_way_out() {
     let engine = Memory::new();
     Fixture::on(Arc::new(engine.clone())).close();
-    assert_eq!(migrate(&engine, Run::Real).unwrap(), Migration { from: CURRENT, to: CURRENT, facts: 0, rows: 0 });
-    for old in 1..CURRENT {
+    assert_eq!(migrate(&engine, Run::Real).unwrap(), Migration { from: OLDEST, to: OLDEST, facts: 0, rows: 0 });
+    for old in 1..OLDEST {
         set_format(&engine, old);
         let fresh = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
         let opened = Projections::open(Arc::new(engine.clone()), fresh, &options(&Arc::default(), &Arc::default()));

@@ -16,7 +16,7 @@ async fn a_long_history_is_not_read_as_a_whole_for_each_part_that_is_purged() {
     for at in 0..5_000 {
         store.accept(draft("long", &format!("t-{at}"), "new")).await;
     }
-    store.projections.retire(&store.tenant, artifact("long"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("long"), Expectation::Any, author()).await.unwrap();
     store.pass(1);
     rows.store(0, Ordering::SeqCst);
     store.projections.purge(store.moment()).await.unwrap();

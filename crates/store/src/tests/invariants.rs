@@ -6,8 +6,7 @@ use crate::projection::commit::committer::{Committer, Decision, Room};
 
 fn decide(committer: &mut Committer, id: &str) -> Decision {
     let mut group = committer.group(Room::Ample);
-    let Post { submission, expectation } = post(draft("spec", id, "new"));
-    group.submit(&TenantId::parse("acme").unwrap(), submission, &expectation).unwrap();
+    group.submit(&TenantId::parse("acme").unwrap(), post(draft("spec", id, "new"))).unwrap();
     group.finish()
 }
 

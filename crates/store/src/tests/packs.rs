@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::projection::{Fact, FactKey, Fingerprint, Projection};
+use plimsoll_domain::projection::{Fact, FactKey, Fingerprint, Place, Projection};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::{v1, v2};
 use proptest::prelude::*;
@@ -32,7 +32,7 @@ async fn take(store: &Fixture, steps: &[Operation]) {
         match step {
             Operation::Retire(at) => {
                 let id = artifact(&format!("a-{at}"));
-                let outcome = store.projections.retire(&store.tenant, id, Expectation::Any).await;
+                let outcome = store.projections.retire(&store.tenant, id, Expectation::Any, author()).await;
                 assert!(matches!(outcome, Ok(_) | Err(WriteError::NotProjected)), "{outcome:?}");
             }
             Operation::Batch(posts) => {
@@ -71,13 +71,13 @@ pub(super) async fn check(store: &Fixture, page: usize) {
         artifacts.entry(fact.artifact().clone()).or_default().push(fact.clone());
     }
     for (id, mut facts) in artifacts {
-        facts.sort_by_key(|fact| fact.first);
+        facts.sort_by_key(Fact::place);
         let (projection, _) = Projection::fold(facts.iter());
         let token = projection.token(&id).filter(|_| projection.is_visible());
         assert_eq!(store.token(id.as_str()).await, token, "{id}");
         let whole = store.projections.projection(&store.tenant, &id).await.unwrap();
         assert_eq!(whole.as_ref().map(|whole| whole.refs.len() as u64), token.map(|_| projection.refs.count));
-        let visible = facts.iter().filter(|fact| Some(fact.first) > projection.tombstone && projection.is_visible());
+        let visible = facts.iter().filter(|fact| Some(fact.place()) > projection.floor() && projection.is_visible());
         let expected: Vec<_> = visible.rev().map(|fact| fact.transition().unwrap().id.to_string()).collect();
         assert_eq!(history(store, &id, page).await, expected, "{id}");
         let stamps: Vec<_> = facts.iter().map(|fact| fact.first).collect();
@@ -103,9 +103,9 @@ async fn entries(store: &Fixture, id: &ArtifactId) -> Vec<Timestamp> {
 
 async fn history(store: &Fixture, id: &ArtifactId, page: usize) -> Vec<String> {
     let mut told = Vec::new();
-    let mut before: Option<Timestamp> = None;
+    let mut before = None;
     while let Some(part) = store.projections.history(&store.tenant, id, before, page).await.unwrap() {
-        told.extend(part.items.iter().map(|past| past.transition.id.to_string()));
+        told.extend(part.items.iter().map(|past| past.fact.transition().unwrap().id.to_string()));
         before = part.next;
         if before.is_none() {
             break;
@@ -177,7 +177,7 @@ async fn an_entry_moved_from_the_head_to_the_history_table_is_listed_once() {
 fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
     let engine = Memory::new();
     let (tenant, id) = (TenantId::parse("acme").unwrap(), artifact("a"));
-    let stamp = |time| Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
+    let stamp = |time| Place::from(Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) });
     let mut staging = Staging::over(&engine);
     let mut history = v2::StoredHistory::default();
     let place = v2::FactLocation { sequence: 1, offset: 0 };
@@ -186,7 +186,7 @@ fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
     }
     let (batch, prefix) = (staging.into_batch(), layout::of_artifact(&tenant, &id));
     let apart = batch.range(Table::History, KeyRange::prefix(&prefix));
-    let apart: Vec<_> = apart.map(|(key, _)| layout::history_stamp(key).unwrap()).collect();
+    let apart: Vec<_> = apart.map(|(key, _)| layout::history_place(key).unwrap()).collect();
     assert_eq!(history.apart.as_ref(), apart.last());
     let all: Vec<_> = apart.into_iter().chain(history.recent.into_iter().map(|(stamp, _)| stamp)).collect();
     assert_eq!(all, [5].into_iter().chain(10..30).chain([31]).map(stamp).collect::<Vec<_>>());
@@ -198,7 +198,7 @@ async fn a_version_1_artifact_stays_readable_and_writable() {
     let engine = Memory::new();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(draft("a-0", "hidden", "x")).await;
-    store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any, author()).await.unwrap();
     for at in 0..3 {
         store.accept(with_refs(draft("a-0", &format!("t-{at}"), "x"), vec![pending(&at.to_string())])).await;
     }
@@ -212,7 +212,7 @@ async fn a_version_1_artifact_stays_readable_and_writable() {
         store.accept(draft("a-0", &format!("t-{at}"), "z")).await;
     }
     check(&store, 2).await;
-    store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any, author()).await.unwrap();
     assert_eq!(engine.scan(Table::Ref, KeyRange::prefix(&[]), Direction::Forward).count(), 0);
     store.accept(draft("a-0", "again", "x")).await;
     check(&store, 2).await;

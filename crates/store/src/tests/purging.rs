@@ -21,7 +21,7 @@ impl Fixture {
     }
 
     async fn retire(&self, id: &str) {
-        self.projections.retire(&self.tenant, artifact(id), Expectation::Any).await.unwrap();
+        self.projections.retire(&self.tenant, artifact(id), Expectation::Any, author()).await.unwrap();
     }
 
     fn facts_here(&self) -> u64 {

@@ -13,7 +13,7 @@ async fn a_page_of_history_goes_on_where_the_last_ended() {
     let mut before = None;
     loop {
         let page = store.projections.history(&store.tenant, &artifact("spec"), before, 2).await.unwrap().unwrap();
-        seen.extend(page.items.iter().map(|past| past.transition.id.to_string()));
+        seen.extend(page.items.iter().map(|past| past.fact.transition().unwrap().id.to_string()));
         before = page.next;
         if before.is_none() {
             break;
@@ -26,7 +26,7 @@ async fn a_page_of_history_goes_on_where_the_last_ended() {
 async fn history_ends_at_the_tombstone() {
     let store = Fixture::memory();
     store.accept(draft("spec", "t-1", "x")).await;
-    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     assert_eq!(store.projections.history(&store.tenant, &artifact("spec"), None, 9).await.unwrap(), None);
     store.accept(draft("spec", "t-2", "x")).await;
     let page = store.projections.history(&store.tenant, &artifact("spec"), None, 9).await.unwrap().unwrap();
@@ -120,7 +120,7 @@ async fn a_cached_cursor_follows_the_writes_and_the_retirement_of_its_artifact()
         assert_eq!(cached("spec"), Some(expected));
     }
     assert_eq!([cached("other"), cached(""), cached("spec\0")], [None, None, None]);
-    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     assert_eq!(cached("spec"), None);
 }
 

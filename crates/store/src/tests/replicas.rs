@@ -108,7 +108,7 @@ impl Cluster {
             Operation::Retire { node, artifact: at } => {
                 let store = &self.stores[*node];
                 let id = artifact(&format!("a-{at}"));
-                let outcome = store.projections.retire(&store.tenant, id, Expectation::Any).await;
+                let outcome = store.projections.retire(&store.tenant, id, Expectation::Any, author()).await;
                 assert!(matches!(outcome, Ok(_) | Err(WriteError::NotProjected)), "{outcome:?}");
             }
             Operation::Pull { node, peer } => drop(self.pull(*node, *peer).await),

@@ -109,7 +109,7 @@ async fn an_expectation_that_does_not_hold_is_refused() {
     let first = store.accept(draft("spec", "t-1", "draft")).await;
     let expecting = |id: &str, expectation| {
         let submission = Submission::parse(draft("spec", id, "in_review")).unwrap();
-        store.projections.submit(&store.tenant, Post { submission, expectation })
+        store.projections.submit(&store.tenant, Post { submission, expectation, author: author() })
     };
     let second = expecting("t-2", Expectation::OneOf(vec![first.token])).await.unwrap();
     let stale = expecting("t-3", Expectation::OneOf(vec![first.token])).await;
@@ -122,11 +122,11 @@ async fn an_expectation_that_does_not_hold_is_refused() {
 #[tokio::test]
 async fn a_retired_artifact_is_gone_until_a_new_transition_brings_it_back() {
     let store = Fixture::memory();
-    let nothing = store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await;
+    let nothing = store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await;
     assert!(matches!(nothing, Err(WriteError::NotProjected)));
     let opened = with_refs(draft("spec", "t-1", "in_review"), vec![pending("k")]);
     store.accept(opened.clone()).await;
-    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     assert_eq!(store.token("spec").await, None);
     assert!(store.accept(opened).await.repeated);
     assert_eq!(store.token("spec").await, None, "a retry brings nothing back");
@@ -204,7 +204,7 @@ async fn tombstones_do_not_pile_up() {
     let store = Fixture::memory();
     for at in 0..3 {
         store.accept(draft("spec", &format!("t-{at}"), "a")).await;
-        store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any).await.unwrap();
+        store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
     }
     let log = packs::log_of(&store);
     assert_eq!(log.last().map(|(sequence, _)| *sequence), Some(6));

@@ -1,6 +1,6 @@
 //! Version 1 of the HTTP API's JSON.
 //!
-//! Field rules (lengths, characters, ranges) belong to `domain` and are checked when a [`PostTransition`] becomes a
+//! Field rules (lengths, characters, ranges) belong to `domain` and are checked when a [`NewTransition`] becomes a
 //! [`Transition`](plimsoll_domain::projection::Transition); the types here fix names, shapes and what is unknown.
 
 mod backup;
@@ -17,12 +17,13 @@ mod reports;
 mod repositories;
 mod rollout;
 mod states;
+mod transitions;
 mod validation;
 mod whereabouts;
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::projection::{Draft, RefDraft, RefKey, Resolution};
+use plimsoll_domain::projection::{RefDraft, RefKey, Resolution};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -58,6 +59,7 @@ pub use states::{
     LeaveReason, LedgerState, MatchKind, MemberState, NodeState, OutcomeReason, PullRequestState, RefReason,
     RepositoryState, RequestState, RunnerKind, SideKind, SourceKind, StepKind, StepState, Strategy, WaitKind,
 };
+pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
 pub use validation::{
     Assignment, FinishAttempt, GreenCommit, Ingested, NearestGreen, PostIngest, PutQueue, RenewLease, TakeAttempt,
     ValidationAttempt, ValidationCommit, ValidationCommitPage, ValidationPromotion, ValidationQueue,
@@ -65,7 +67,7 @@ pub use validation::{
 };
 pub use whereabouts::{Evidence, StaleHistory, WaitingFor, WhereMatch, WhereStep, Whereabouts};
 
-/// A new transition.
+/// A transition with a status, and without a time. `NewTransition` can express every post.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PostTransition {
@@ -132,6 +134,9 @@ pub struct Accepted {
     pub committed_version: String,
     /// The time of this version.
     pub updated_at: String,
+    /// Present, and `true`, if on this node another transition gives the status, or a retirement hides this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
 }
 
 /// The version of an artifact.
@@ -154,6 +159,10 @@ pub struct Projection {
     pub status: String,
     /// The transition that set the status.
     pub transition_id: String,
+    /// When that transition happened, if a writer gave a time before its first acceptance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    pub occurred_at: Option<String>,
     /// Its refs, in the form in which they were posted, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
     /// The version of the artifact.
@@ -177,19 +186,6 @@ pub struct ProjectionSummary {
     pub updated_at: String,
 }
 
-/// One transition of an artifact's history.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct HistoryEntry {
-    /// The transition.
-    pub transition_id: String,
-    /// The status that it set.
-    pub status: String,
-    /// Its refs, sorted by `target_repo` and `idempotency_key`.
-    pub produced_refs: Vec<ProducedRef>,
-    /// The time and the node of its first acceptance.
-    pub stamp: String,
-}
-
 /// A transition, with the time of its first acceptance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Said {
@@ -197,6 +193,13 @@ pub struct Said {
     pub transition_id: String,
     /// The time and the node of its first acceptance.
     pub stamp: String,
+    /// When it happened, if a writer gave a time before its first acceptance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    pub occurred_at: Option<String>,
+    /// The name of the API token that first posted it. Absent for posts to earlier releases, and for readers without an API token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
 }
 
 /// Two writes that nodes accepted independently, and of which only one can count.
@@ -216,7 +219,7 @@ pub enum Conflict {
     },
     /// A transition id was used with two contents: the earlier one counts (rule 6). This node received both.
     IdUsedTwice {
-        /// The discarded content.
+        /// The discarded content. For a callback, `status` is `(callback)`.
         lost: PostTransition,
         /// The transition with the value that counts.
         lost_by: Said,
@@ -237,7 +240,7 @@ pub struct Explanation {
     pub artifact_id: String,
     /// The explained version.
     pub committed_version: String,
-    /// Its status, from the latest visible transition.
+    /// Its status, from the visible transition that happened last.
     pub status: String,
     /// The transition that set the status.
     pub status_by: Said,
@@ -281,16 +284,6 @@ pub struct ProjectionPage {
     /// The artifacts of this page, sorted by id. A page can have fewer than `limit` items, or none, and still have a next one, because a
     /// filter reads a limited number of rows for each page.
     pub items: Vec<ProjectionSummary>,
-    /// The start of the next page; `null` on the last page.
-    #[schema(required = true)]
-    pub next: Option<String>,
-}
-
-/// A page of a history, newest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct HistoryPage {
-    /// The transitions of this page.
-    pub items: Vec<HistoryEntry>,
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
     pub next: Option<String>,
@@ -396,18 +389,6 @@ impl From<ProducedRef> for RefDraft {
             ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at } => {
                 Self { target_repo, idempotency_key, resolution: Some((number, url, created_at)) }
             }
-        }
-    }
-}
-
-impl From<PostTransition> for Draft {
-    fn from(post: PostTransition) -> Self {
-        Self {
-            artifact_id: post.artifact_id,
-            transition_id: post.transition_id,
-            status: post.status,
-            produced_refs: post.produced_refs.into_iter().map(RefDraft::from).collect(),
-            committed_version: post.committed_version,
         }
     }
 }

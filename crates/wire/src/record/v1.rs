@@ -1,6 +1,7 @@
 //! Version 1 of the stored records.
 //!
-//! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes.
+//! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
+//! also write and read [version 3](super::v3).
 
 mod horizon;
 
@@ -12,9 +13,11 @@ use plimsoll_domain::projection::{
     Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{RecordError, decode, decode_first, encode};
+use super::v3::{self, FactV3};
+use super::{RecordError, decode, decode_first, encode, is_v3};
 
 pub use horizon::*;
 
@@ -162,7 +165,7 @@ impl From<StampV1> for Timestamp {
 impl<'a> From<&'a Winner> for WinnerV1<'a> {
     fn from(winner: &'a Winner) -> Self {
         Self {
-            stamp: winner.stamp.into(),
+            stamp: winner.place.stamp().into(),
             transition: Cow::Borrowed(winner.transition.as_str()),
             status: Cow::Borrowed(winner.status.as_str()),
         }
@@ -174,7 +177,7 @@ impl TryFrom<WinnerV1<'_>> for Winner {
 
     fn try_from(winner: WinnerV1<'_>) -> Result<Self, RecordError> {
         Ok(Self {
-            stamp: winner.stamp.into(),
+            place: Timestamp::from(winner.stamp).into(),
             transition: TransitionId::parse(winner.transition.into_owned())?,
             status: Status::parse(winner.status.into_owned())?,
         })
@@ -275,42 +278,52 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
         Body::Transition(transition) => BodyV1::Transition {
             artifact: Cow::Borrowed(transition.artifact.as_str()),
             id: Cow::Borrowed(transition.id.as_str()),
-            status: Cow::Borrowed(transition.status.as_str()),
+            status: Cow::Borrowed(transition.status.as_ref().map_or("", Status::as_str)),
             refs: transition.refs().iter().map(RefV1::from).collect(),
         },
         Body::Tombstone(artifact) => BodyV1::Tombstone { artifact: Cow::Borrowed(artifact.as_str()) },
     };
-    encode(
-        SCHEMA,
-        &FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body },
-    )
+    let base =
+        FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body };
+    if v3::is_needed_for(fact) { encode(v3::SCHEMA, &(base, FactV3::of(fact))) } else { encode(SCHEMA, &base) }
 }
 
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
-    let FactV1 { tenant, first, last, body } = decode(SCHEMA, value)?;
+    let (FactV1 { tenant, first, last, body }, added) = match is_v3(value) {
+        true => decode::<(_, FactV3<'_>)>(v3::SCHEMA, value).map(|(base, added)| (base, Some(added)))?,
+        false => (decode(SCHEMA, value)?, None),
+    };
     let body = match body {
         BodyV1::Transition { artifact, id, status, refs } => {
             let refs = refs.into_iter().map(RefDraft::from).collect();
-            Body::Transition(Transition::parse(artifact.into_owned(), id.into_owned(), status.into_owned(), refs)?)
+            let status = (added.is_none() || !status.is_empty()).then(|| status.into_owned());
+            Body::Transition(Transition::parse_any(artifact.into_owned(), id.into_owned(), status, refs)?)
         }
         BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact.into_owned())?),
     };
-    let (first, last) = (Timestamp::from(first), Timestamp::from(last));
-    if first > last {
+    let mut fact = Fact { last: last.into(), ..Fact::new(body, first.into()) };
+    if fact.first > fact.last {
         return Err(RecordError::Stamps);
     }
-    let fact = Fact { body, first, last };
+    if let Some(added) = added {
+        added.add_to(&mut fact)?;
+    }
     Ok(StoredFact { tenant: TenantId::parse(tenant.into_owned())?, fact })
+}
+
+/// Reads the first fields of a fact, which are the same in both versions.
+fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields, RecordError> {
+    decode_first(if is_v3(value) { v3::SCHEMA } else { SCHEMA }, value)
 }
 
 /// Reads only a fact's tenant, so that a reader can skip the facts of others.
 pub fn decode_fact_tenant(value: &[u8]) -> Result<TenantId, RecordError> {
-    Ok(TenantId::parse(decode_first::<String>(SCHEMA, value)?)?)
+    Ok(TenantId::parse(decode_start_of_fact::<String>(value)?)?)
 }
 
 /// Reads a fact's first and last stamp, and leaves the rest: they name the nodes that stamped it.
 pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), RecordError> {
-    let (_tenant, first, last) = decode_first::<(String, StampV1, StampV1)>(SCHEMA, value)?;
+    let (_tenant, first, last) = decode_start_of_fact::<(String, StampV1, StampV1)>(value)?;
     Ok((first.into(), last.into()))
 }
 

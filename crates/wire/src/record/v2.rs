@@ -8,12 +8,13 @@
 //! Each is read in version 1 too: a row with one fact is a pack of one, a sequence alone is a location at the front of its
 //! pack, and a head without history and refs has all of them in the tables for what does not fit.
 
-use plimsoll_domain::projection::{Projection, RefKey, RefState};
+use plimsoll_domain::projection::{self, Projection, RefKey, RefState};
 use plimsoll_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::v1::{self, HeadV1, RefRowV1, StampV1};
-use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1};
+use super::v3::{self, HeadV3};
+use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1, is_v3};
 
 const SCHEMA: u8 = 2;
 
@@ -36,10 +37,10 @@ impl FactLocation {
 /// The history of an artifact, as far as its head holds it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoredHistory {
-    /// Entries up to this effective stamp are in a table, those after it here; `None` where all are here.
-    pub apart: Option<Timestamp>,
-    /// The newest entries, by effective stamp.
-    pub recent: Vec<(Timestamp, FactLocation)>,
+    /// Entries up to this place are in a table, those after it here; `None` where all are here.
+    pub apart: Option<projection::Place>,
+    /// The newest entries, by place.
+    pub recent: Vec<(projection::Place, FactLocation)>,
 }
 
 /// The refs of an artifact, as far as its head holds them: all or none.
@@ -76,7 +77,7 @@ impl Default for StoredHead {
 
 impl From<v1::StoredHead> for StoredHead {
     fn from(v1::StoredHead { projection, sequence }: v1::StoredHead) -> Self {
-        let history = StoredHistory { apart: projection.seen, recent: Vec::new() };
+        let history = StoredHistory { apart: projection.seen.map(Into::into), recent: Vec::new() };
         let refs = if projection.refs.count == 0 { StoredRefs::Here(Vec::new()) } else { StoredRefs::Apart };
         Self { projection, sequence, history, refs }
     }
@@ -105,39 +106,41 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
+/// Writes a head; in [version 3](super::v3) if one of its places has a writer's time.
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
         StoredRefs::Apart => None,
     };
     let recent = head.history.recent.iter();
-    encode(
-        SCHEMA,
-        &HeadV2 {
-            head: HeadV1::of(&head.projection, head.sequence),
-            history_apart: head.history.apart.map(StampV1::from),
-            recent: recent
-                .map(|(stamp, location)| ((*stamp).into(), FactLocationV2(location.sequence, location.offset)))
-                .collect(),
-            refs,
-        },
-    )
+    let base = HeadV2 {
+        head: HeadV1::of(&head.projection, head.sequence),
+        history_apart: head.history.apart.map(|place| place.stamp().into()),
+        recent: recent
+            .map(|(place, location)| (place.stamp().into(), FactLocationV2(location.sequence, location.offset)))
+            .collect(),
+        refs,
+    };
+    match HeadV3::of(head) {
+        Some(added) => encode(v3::SCHEMA, &(base, added)),
+        None => encode(SCHEMA, &base),
+    }
 }
 
-/// Reads a head, of version 1 too.
+/// Reads a head, of versions 1 and 3 too.
 pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     if is_v1(value) {
         return Ok(v1::decode_head(value)?.into());
     }
-    let HeadV2 { head, history_apart, recent, refs } = decode(SCHEMA, value)?;
+    let (HeadV2 { head, history_apart, recent, refs }, added) = match is_v3(value) {
+        true => decode::<(_, HeadV3)>(v3::SCHEMA, value).map(|(base, added)| (base, Some(added)))?,
+        false => (decode(SCHEMA, value)?, None),
+    };
     let v1::StoredHead { projection, sequence } = head.try_into()?;
-    let recent = recent.into_iter().map(|(stamp, location)| Ok((stamp.into(), location.try_into()?)));
-    let recent: Vec<(Timestamp, FactLocation)> = recent.collect::<Result<_, RecordError>>()?;
-    let apart = history_apart.map(Timestamp::from);
-    let stamps = apart.into_iter().chain(recent.iter().map(|(stamp, _)| *stamp));
-    if !stamps.is_sorted_by(|one, next| one < next) {
-        return Err(RecordError::Order);
-    }
+    let place = |stamp: StampV1| projection::Place::from(Timestamp::from(stamp));
+    let recent = recent.into_iter().map(|(stamp, location)| Ok((place(stamp), location.try_into()?)));
+    let history =
+        StoredHistory { apart: history_apart.map(place), recent: recent.collect::<Result<_, RecordError>>()? };
     let refs = match refs {
         None => StoredRefs::Apart,
         Some(refs) => StoredRefs::Here(refs.into_iter().map(<_>::try_from).collect::<Result<_, RecordError>>()?),
@@ -145,7 +148,15 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     if let StoredRefs::Here(refs) = &refs {
         check_refs(refs, projection.refs.count)?;
     }
-    Ok(StoredHead { projection, sequence, history: StoredHistory { apart, recent }, refs })
+    let mut head = StoredHead { projection, sequence, history, refs };
+    if let Some(added) = added {
+        added.add_to(&mut head)?;
+    }
+    let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));
+    if !places.is_sorted_by(|one, next| one < next) {
+        return Err(RecordError::Order);
+    }
+    Ok(head)
 }
 
 fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordError> {

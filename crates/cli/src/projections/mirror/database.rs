@@ -180,7 +180,8 @@ fn without_control(status: &str) -> String {
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
 // as users may add some of their own.
 fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<bool> {
-    let Projection { artifact_id, status, transition_id, committed_version, updated_at, produced_refs } = projection;
+    let Projection { artifact_id, status, transition_id, committed_version, updated_at, produced_refs, .. } =
+        projection;
     // The time and the node of a token have 52 bytes. The node that is read may be behind the one that was read before.
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_projections (artifact_id, status, transition_id, committed_version, updated_at)

@@ -8,7 +8,7 @@ use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
-use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList};
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
 
 use crate::app::App;
 use crate::http::documented_problems::OfListing;
@@ -28,7 +28,7 @@ parameters! {
 
 /// List the latest changes
 ///
-/// Statuses, directives, pull requests, commits, verdicts, packages and deployments, newest first. An artifact, directive or pull request
+/// Statuses, retirements, directives, pull requests, commits, verdicts, packages and deployments, newest first. An artifact, directive or pull request
 /// appears once. The list is made from the newest 1,000 transitions and 2,000 events at this node, and is meant for people. To miss
 /// nothing, follow `/projections/changes` and `/events`.
 #[utoipa::path(
@@ -72,14 +72,21 @@ async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<
     let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
     for artifact in changed.await?.into_iter().filter(|artifact| seen.insert(artifact.clone())) {
         let history = app.projections.history(tenant, &artifact, None, 1).await?;
-        let Some(Past { transition, stamp }) = history.and_then(|mut page| page.items.pop()) else { continue };
+        let (kind, state, fact) = match history.and_then(|mut page| page.items.pop()) {
+            Some(Past { fact, status }) => (ActivityKind::Artifact, status.to_string(), fact),
+            None => {
+                let Some(tombstone) = app.projections.retirement(tenant, &artifact).await? else { continue };
+                (ActivityKind::Retirement, ActivityState::Retired.to_string(), tombstone)
+            }
+        };
         items.push(Activity {
-            kind: ActivityKind::Artifact.to_string(),
+            kind: kind.to_string(),
             name: artifact.into(),
-            state: transition.status.to_string(),
-            at: stamp.time.to_text(),
-            region: region_of(stamp.node),
-            pr_url: transition.refs().iter().find_map(|produced| Some(produced.resolution.as_ref()?.url.to_string())),
+            state,
+            at: fact.first.time.to_text(),
+            region: region_of(fact.first.node),
+            pr_url: fact.refs().iter().find_map(|produced| Some(produced.resolution.as_ref()?.url.to_string())),
+            author: fact.author().map(ToString::to_string),
             ..Activity::default()
         });
         if items.len() == limit {

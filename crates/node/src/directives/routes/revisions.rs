@@ -11,7 +11,7 @@ use plimsoll_wire::problem::Kind;
 use super::directive::DirectivePath;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, any_text, parameters};
+use crate::http::extract::{NoQuery, Query, any_text, parameters, true_or_false};
 use crate::http::ledger::{Reading, not_found};
 use crate::http::page::{self, Limit, List, Paging};
 
@@ -21,7 +21,7 @@ const PAGE_BYTES_MAX: usize = 8 << 20;
 parameters! {
     pub(super) struct Listing in Query {
         /// `false` leaves out the texts.
-        content: Option<bool> = |text| text.parse::<bool>().map_err(|_| "must be true or false"),
+        content: Option<bool> = true_or_false,
         /// The maximum number of revisions. The default is 100.
         #[param(value_type = Option<u32>, minimum = 1, maximum = 1000)]
         limit: Option<Limit> = Limit::parse,

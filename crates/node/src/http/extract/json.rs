@@ -1,7 +1,7 @@
 //! JSON bodies: parsed once when they are right; looked at again, to say what is wrong, only when they are not.
 
 use plimsoll_domain::projection::Submission;
-use plimsoll_wire::http::v1::PostTransition;
+use plimsoll_wire::http::v1::NewTransition;
 use plimsoll_wire::problem::Kind;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
@@ -12,7 +12,7 @@ const DETAIL_CHARACTERS_MAX: usize = 300;
 
 /// Reads a transition, whole and valid.
 pub(crate) fn submission(text: &[u8]) -> Result<Submission, ApiError> {
-    let post: PostTransition = from_json(text)?;
+    let post: NewTransition = from_json(text)?;
     Ok(Submission::parse(post.into())?)
 }
 

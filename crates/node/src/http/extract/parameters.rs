@@ -215,6 +215,10 @@ pub(crate) fn any_text(text: &str) -> Result<String, Infallible> {
     Ok(text.to_owned())
 }
 
+pub(crate) fn true_or_false(text: &str) -> Result<bool, &'static str> {
+    text.parse().map_err(|_| "must be true or false")
+}
+
 pub(crate) fn number(text: &str) -> Result<u64, &'static str> {
     text.parse().map_err(|_| "must be a whole number, from 0 to 2^64 - 1")
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_domain::projection::Transition;
+use plimsoll_domain::projection::Fact;
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
 
@@ -30,11 +30,12 @@ pub(crate) struct TenantIndex {
 }
 
 impl TenantIndex {
-    pub(super) fn insert(&mut self, stamp: Timestamp, transition: &Transition) {
-        let Transition { artifact, status, .. } = transition;
+    pub(super) fn insert(&mut self, fact: &Fact) {
+        let (stamp, artifact) = (fact.first, fact.artifact());
         insert_newest(&mut self.changed, stamp, artifact);
+        let Some(transition) = fact.transition() else { return };
         if self.statuses.len() < LIST_MAX {
-            self.statuses.insert(status.clone());
+            self.statuses.extend(transition.status.clone());
         }
         for produced in transition.refs() {
             let (key, Some(resolution)) = (&produced.key, &produced.resolution) else { continue };
@@ -60,7 +61,7 @@ impl TenantIndex {
         &self.statuses
     }
 
-    /// The artifacts of the latest transitions, by stamp.
+    /// The artifacts of the latest transitions and retirements, by stamp.
     pub(crate) const fn changed(&self) -> &BTreeMap<Timestamp, ArtifactId> {
         &self.changed
     }

@@ -38,7 +38,7 @@ impl FeedAcks {
 
     /// Whether they confirm this write, which needs to be stamped here.
     pub(super) const fn of(self, accepted: &Accepted) -> bool {
-        self.wanted <= 1 || (self.has_enough && !accepted.repeated)
+        self.wanted <= 1 || (self.has_enough && accepted.is_changed)
     }
 }
 
@@ -64,8 +64,10 @@ pub(super) async fn transitions_replicated(
     match replicas(app, wanted) {
         Ok(Some((cluster, patience))) => {
             let keys: Vec<_> = transitions.iter().map(|id| FactKey::of_transition(tenant, id)).collect();
-            let counts = cluster.replicated_facts(&keys, wanted, patience).await;
-            counts.into_iter().map(|members| enough(members, wanted, cluster)).collect()
+            match cluster.replicated_facts(&keys, wanted, patience).await {
+                Ok(counts) => counts.into_iter().map(|members| enough(members, wanted, cluster)).collect(),
+                Err(error) => vec![Err(error.into()); transitions.len()],
+            }
         }
         Ok(None) => vec![Ok(()); transitions.len()],
         Err(error) => vec![Err(error); transitions.len()],
@@ -110,6 +112,7 @@ pub(super) fn body(artifact: &ArtifactId, transition: &TransitionId, accepted: &
         transition_id: transition.to_string(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
+        superseded: accepted.superseded,
     }
 }
 

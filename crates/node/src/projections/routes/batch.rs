@@ -2,7 +2,7 @@
 //!
 //! The one idea: while some groups of lines are at the writer, the next is read and parsed, and nothing else is in
 //! memory. Groups are handed over one after another, so they are decided in the order of the lines: of two transitions
-//! of an artifact the later one decides. Once a group was refused as a whole, nothing after it is taken: what follows
+//! of an artifact without `occurred_at` the later one decides. Once a group was refused as a whole, nothing after it is taken: what follows
 //! may rest on it. A client that does not read its answers is not read from either; one that sends everything before
 //! it reads anything gets stuck once the answers fill the connection's buffers, so clients read while they send.
 //!
@@ -64,7 +64,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
             `held-back`, so that all of them can be sent again in order. A line with an invalid field holds back nothing."),
     ),
     request_body(content = String, content_type = "application/x-ndjson",
-        description = "Lines with one `PostTransition` each, as JSON."),
+        description = "Lines with one `NewTransition` each, as JSON."),
     responses(
         (status = 200, description = "Lines with one `BatchLine` each, as JSON.", body = String,
             content_type = "application/x-ndjson"),
@@ -73,7 +73,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
 )]
 pub(super) async fn post_batch(app: App, request: Request) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
-    let tenant = app.authorize_write(&head.headers)?;
+    let (tenant, author) = app.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let series = if keeps_order(&head.headers)? { Series::in_order() } else { Series::default() };
@@ -89,7 +89,7 @@ pub(super) async fn post_batch(app: App, request: Request) -> Result<Response, A
         stopping: app.stopping.clone(),
         _permit: app.requests.limits.batches.acquire_for(&tenant)?,
         _room: room,
-        sender: GroupSender::new(app, tenant, acknowledgements, series),
+        sender: GroupSender::new(app, (tenant, author), acknowledgements, series),
     };
     // A body that does not begin to arrive has an answer of its own, with a status of its own.
     batch.await_lines().await?;

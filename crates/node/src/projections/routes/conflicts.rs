@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use axum::response::Response;
-use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Body, DecidedRef, Decider, Fact, Resolution};
+use plimsoll_domain::id::{ArtifactId, Status};
+use plimsoll_domain::projection::{DecidedRef, Decider, FactKey, Resolution, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, ProducedRef, Said};
+use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, PostTransition, ProducedRef};
 use tokio::task::yield_now;
 
 use super::artifact_path::ArtifactPath;
 use super::explanation::{explanation, said, stands};
+use super::projection::produced_refs;
 use crate::app::App;
 use crate::http::access::Caller;
 use crate::http::documented_problems::{OfArtifact, OfListing};
@@ -19,7 +20,6 @@ use crate::http::extract::{NoQuery, ProjectionReader, Query, parameters, time};
 use crate::http::page::Limit;
 use crate::http::response::cacheable_json;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
-use crate::projections::export::posted;
 
 /// How many reused transition ids of all tenants are read for a list.
 const REUSES_READ_MAX: usize = 1_000;
@@ -36,12 +36,12 @@ const REUSES_READ_MAX: usize = 1_000;
 )]
 pub(super) async fn get_conflicts(
     app: App,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let items = conflicts_of(&app, &tenant, &artifact).await?;
-    if items.is_empty() && app.projections.cursor(&tenant, &artifact).await?.is_none() {
+    let items = conflicts_of(&app, &caller, &artifact).await?;
+    if items.is_empty() && app.projections.cursor(&caller.tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
     Ok(cacheable_json(&Conflicts { items }))
@@ -71,21 +71,21 @@ parameters! {
 )]
 pub(super) async fn list_conflicts(
     app: App,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ProjectionReader(caller): ProjectionReader,
     Query(Recent { since, limit }): Query<Recent>,
 ) -> Result<Response, ApiError> {
-    let limit = Limit::or_default(limit);
+    let (tenant, limit) = (&caller.tenant, Limit::or_default(limit));
     let of_refs =
-        app.indexes.artifacts.read(&app.projections, &tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
+        app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
     let mut candidates = of_refs.await?;
-    candidates.extend(app.projections.artifacts_with_reuses(&tenant, REUSES_READ_MAX)?);
+    candidates.extend(app.projections.artifacts_with_reuses(tenant, REUSES_READ_MAX)?);
     candidates.retain(|stamp, _| Some(stamp.time) >= since);
     let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
     for artifact in candidates.into_values().rev().filter(|artifact| seen.insert(artifact.clone())) {
-        if app.projections.cursor(&tenant, &artifact).await?.is_none() {
+        if app.projections.cursor(tenant, &artifact).await?.is_none() {
             continue;
         }
-        let conflicts = conflicts_of(&app, &tenant, &artifact).await?;
+        let conflicts = conflicts_of(&app, &caller, &artifact).await?;
         if !conflicts.is_empty() {
             items.push(ArtifactConflicts { artifact_id: artifact.into(), conflicts });
         }
@@ -97,25 +97,50 @@ pub(super) async fn list_conflicts(
     Ok(cacheable_json(&ConflictList { items }))
 }
 
-async fn conflicts_of(app: &App, tenant: &TenantId, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {
-    let reused = app.projections.reused(tenant, artifact).await?;
-    let refs = explanation(app, tenant, artifact).await?.map(|(_, explanation)| explanation.refs).unwrap_or_default();
-    Ok(refs.iter().flat_map(disputes).chain(reused.iter().filter_map(lost)).collect())
+async fn conflicts_of(app: &App, caller: &Caller, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {
+    let tenant = &caller.tenant;
+    let mut refs =
+        explanation(app, tenant, artifact).await?.map(|(_, explanation)| explanation.refs).unwrap_or_default();
+    let mut reused = Vec::new();
+    for lost in app.projections.reused(tenant, artifact).await? {
+        let (Some(transition), Some(by)) = (lost.transition(), Decider::of(&lost)) else { continue };
+        let standing = app.projections.facts_by_key(&[FactKey::of(tenant, &lost)])?.pop().flatten();
+        if standing.is_some_and(|stored| stored.fact.transition().is_some_and(|own| own.merge(transition).is_some())) {
+            add_disputes(&mut refs, transition, &by);
+        } else {
+            reused.push(Conflict::IdUsedTwice { lost: content(transition), lost_by: said(&by, caller) });
+        }
+    }
+    Ok(refs.iter().flat_map(|decided| disputes(decided, caller)).chain(reused).collect())
 }
 
-fn disputes(decided: &DecidedRef) -> Vec<Conflict> {
+/// Adds the resolutions of a callback that lost to another one under the same transition id: the history has only the winner.
+fn add_disputes(refs: &mut [DecidedRef], lost: &Transition, by: &Decider) {
+    for decided in refs {
+        let is_other =
+            |resolution: &&Resolution| decided.resolution.as_ref().is_some_and(|own| !own.agrees_with(resolution));
+        let other = lost.resolution_of(&decided.key).filter(is_other);
+        decided.disputed.extend(other.map(|resolution| (by.clone(), resolution.clone())));
+    }
+}
+
+fn disputes(decided: &DecidedRef, caller: &Caller) -> Vec<Conflict> {
     let conflict = |(by, resolution): &(Decider, Resolution)| Conflict::ResolvedTwice {
         stands: stands(decided),
-        stands_by: said(&decided.by),
+        stands_by: said(&decided.by, caller),
         lost: ProducedRef::from_parts(&decided.key, Some(resolution)),
-        lost_by: said(by),
+        lost_by: said(by, caller),
     };
     decided.disputed.iter().map(conflict).collect()
 }
 
-fn lost(fact: &Fact) -> Option<Conflict> {
-    let Body::Transition(transition) = &fact.body else { return None };
-    let lost = posted(transition);
-    let by = Said { transition_id: lost.transition_id.clone(), stamp: fact.first.to_string() };
-    Some(Conflict::IdUsedTwice { lost, lost_by: by })
+fn content(transition: &Transition) -> PostTransition {
+    PostTransition {
+        artifact_id: transition.artifact.to_string(),
+        transition_id: transition.id.to_string(),
+        // Released clients need a status here.
+        status: transition.status.as_ref().map_or("(callback)", Status::as_str).to_owned(),
+        produced_refs: produced_refs(transition.refs()),
+        committed_version: None,
+    }
 }

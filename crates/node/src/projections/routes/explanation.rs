@@ -4,11 +4,13 @@ use axum::response::Response;
 use plimsoll_cluster::projection::tokens_elsewhere::TokenThere;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{DecidedRef, Decider, Explanation, Token, Why, explain};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
 
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader};
@@ -45,8 +47,8 @@ pub(super) async fn get_explanation(
         artifact_id: artifact.to_string(),
         committed_version: token.to_text(),
         status: status.to_string(),
-        status_by: said(&by),
-        produced_refs: explanation.refs.iter().map(explained_ref).collect(),
+        status_by: said(&by, &caller),
+        produced_refs: explanation.refs.iter().map(|decided| explained_ref(decided, &caller)).collect(),
         members: members.iter().map(|there| member(there, token)).collect(),
     }))
 }
@@ -63,17 +65,23 @@ pub(super) async fn explanation(
     Ok(Some((cursor.token, explain(&facts))))
 }
 
-pub(super) fn said(by: &Decider) -> Said {
-    Said { transition_id: by.transition.to_string(), stamp: by.stamp.to_string() }
+/// A transition as a caller may see it: authors are for callers with an API token.
+pub(super) fn said(by: &Decider, caller: &Caller) -> Said {
+    Said {
+        transition_id: by.transition.to_string(),
+        stamp: by.place.stamp().to_string(),
+        occurred_at: by.place.occurred_at().map(UnixNanos::to_text),
+        author: by.author.as_ref().filter(|_| caller.has_token).map(ToString::to_string),
+    }
 }
 
-fn explained_ref(decided: &DecidedRef) -> ExplainedRef {
+fn explained_ref(decided: &DecidedRef, caller: &Caller) -> ExplainedRef {
     let why = match decided.why {
         Why::Alone => RefReason::Alone,
         Why::Resolved => RefReason::Resolved,
         Why::Later => RefReason::Later,
     };
-    ExplainedRef { stands: stands(decided), by: said(&decided.by), why: why.to_string() }
+    ExplainedRef { stands: stands(decided), by: said(&decided.by, caller), why: why.to_string() }
 }
 
 pub(super) fn stands(decided: &DecidedRef) -> ProducedRef {

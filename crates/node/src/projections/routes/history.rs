@@ -1,74 +1,80 @@
 //! `GET /projections/{artifact_id}/transitions`.
 
 use axum::response::Response;
-use plimsoll_domain::timestamp::Timestamp;
+use http::HeaderMap;
+use plimsoll_domain::projection::{Decider, Place};
 use plimsoll_store::projection::Past;
-use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage};
+use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
 
 use super::artifact_path::ArtifactPath;
+use super::explanation::said;
 use super::projection;
+use super::retirement::retirement;
 use crate::app::App;
-use crate::http::access::Caller;
+use crate::http::access::{Caller, Scope};
 use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
-use crate::http::extract::{ProjectionReader, Query};
+use crate::http::extract::{ProjectionReader, Query, parameters, true_or_false};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::cacheable_json;
 
-/// Transitions that are read at a time: sixteen of the largest are some megabytes.
-const STEP: usize = 16;
-
-/// A page ends with the step that reaches this many refs: some megabytes at most.
-const PAGE_REFS: usize = 2_048;
+parameters! {
+    pub(super) struct Reach in Query {
+        /// With `true`, a retired artifact is answered too: with its `retirement`, and its transitions until they are purged. The setting
+        /// `anon_projections` does not allow this without an API token.
+        retired: Option<bool> = true_or_false,
+    }
+}
 
 /// Read the history of an artifact
 ///
-/// The transitions, sorted by the time of their first acceptance, newest first. A page can have fewer than `limit` items and still have a
-/// next one.
+/// The transition that happened last comes first: by `occurred_at`, or else by the time of its first acceptance. A page can have fewer than
+/// `limit` items and still have a next one.
 #[utoipa::path(
     get,
     path = "/projections/{artifact_id}/transitions",
     tag = "projections",
-    params(ArtifactPath, Paging),
+    params(ArtifactPath, Reach, Paging),
     responses((status = 200, description = "A page of the history.", body = HistoryPage), OfArtifact),
 )]
 pub(super) async fn get_history(
     app: App,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    Query(paging): Query<Paging>,
+    Query((Reach { retired }, paging)): Query<(Reach, Paging)>,
+    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let limit = paging.limit();
-    let mut before = paging.after(List::History, |name| Timestamp::parse(name).ok())?;
-    let mut items: Vec<HistoryEntry> = Vec::new();
-    let mut refs = 0;
-    loop {
-        let step = STEP.min(limit - items.len());
-        let Some(page) = app.projections.history(&tenant, &artifact, before, step).await? else {
-            if items.is_empty() {
-                return Err(ApiError::not_projected());
-            }
-            // Retired between two steps: the history ends here.
-            before = None;
-            break;
-        };
-        refs += page.items.iter().map(|past| past.transition.refs().len()).sum::<usize>();
-        items.extend(page.items.into_iter().map(entry));
-        before = page.next;
-        if before.is_none() || items.len() == limit || refs >= PAGE_REFS {
-            break;
+    let (tenant, limit) = (&caller.tenant, paging.limit());
+    let before = paging.after(List::History, Place::parse)?;
+    let mut of_retired = None;
+    if retired == Some(true) {
+        if !caller.has_token {
+            app.authorize(&headers, Scope::Read)?;
         }
+        of_retired = app.projections.retired_history(tenant, &artifact, before, limit).await?;
     }
-    let next = before.map(|stamp| page::encode(List::History, &stamp.to_string()));
-    Ok(cacheable_json(&HistoryPage { items, next }))
+    let (retirement, page) = match of_retired {
+        Some((tombstone, page)) => (Some(retirement(&tombstone)), Some(page)),
+        None => (None, app.projections.history(tenant, &artifact, before, limit).await?),
+    };
+    let page = page.ok_or_else(ApiError::not_projected)?;
+    Ok(cacheable_json(&HistoryPage {
+        items: page.items.iter().filter_map(|past| entry(past, &caller)).collect(),
+        next: page.next.map(|place| page::encode(List::History, &place.to_string())),
+        retirement,
+    }))
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is mapped over values")]
-fn entry(past: Past) -> HistoryEntry {
-    HistoryEntry {
-        transition_id: past.transition.id.to_string(),
-        status: past.transition.status.to_string(),
-        produced_refs: projection::produced_refs(past.transition.refs()),
-        stamp: past.stamp.to_string(),
-    }
+fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> {
+    let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
+    let (produced_refs, callback) = (projection::produced_refs(fact.refs()), fact.transition()?.status.is_none());
+    Some(HistoryEntry {
+        transition_id,
+        status: status.to_string(),
+        produced_refs,
+        stamp,
+        occurred_at,
+        author,
+        callback,
+    })
 }

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
 use plimsoll_domain::projection::ProducedRef;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
 use super::accepted_write::updated_at;
@@ -56,6 +57,7 @@ pub(super) async fn get_projection(
         artifact_id: artifact.into(),
         status: whole.winner.status.into(),
         transition_id: whole.winner.transition.into(),
+        occurred_at: whole.winner.place.occurred_at().map(UnixNanos::to_text),
         produced_refs: produced_refs(&whole.refs),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,

@@ -1,20 +1,25 @@
-//! `DELETE /projections/{artifact_id}`.
+//! `DELETE /projections/{artifact_id}` and `GET /retirements`.
 
+use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
-use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::Expectation;
+use plimsoll_domain::id::{ArtifactId, Author, TenantId};
+use plimsoll_domain::projection::{Expectation, Fact};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::http::v1::{Retirement, RetirementPage};
 
 use super::accepted_write;
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
-use crate::http::documented_problems::OfRetirement;
+use crate::http::documented_problems::{OfListing, OfRetirement};
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, expectation, path};
+use crate::http::extract::{NoQuery, Query, TenantReader, expectation, parameters, path, time};
+use crate::http::page::{self, List, Paging};
+use crate::http::response::cacheable_json;
 
 /// Retire an artifact
 ///
-/// A tombstone hides all earlier transitions, even if they arrive later. A later transition brings the artifact back. Each request adds
+/// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
 /// another tombstone: send `If-Match` if a retry must not retire newer transitions.
 #[utoipa::path(
     delete,
@@ -29,15 +34,60 @@ use crate::http::extract::{NoQuery, expectation, path};
 )]
 pub(super) async fn delete_projection(app: App, head: Parts) -> Result<StatusCode, ApiError> {
     let read = read(&app, &head).inspect_err(|error| app.metrics.refused(&error.problem))?;
-    let (tenant, artifact, expectation) = read;
-    let outcome = app.projections.retire(&tenant, artifact, expectation).await;
+    let ((tenant, author), artifact, expectation) = read;
+    let outcome = app.projections.retire(&tenant, artifact, expectation, app.storable(&author)).await;
     accepted_write::count_outcome(&app, outcome)?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn read(app: &App, head: &Parts) -> Result<(TenantId, ArtifactId, Expectation), ApiError> {
-    let tenant = app.authorize_write(&head.headers)?;
+fn read(app: &App, head: &Parts) -> Result<((TenantId, Author), ArtifactId, Expectation), ApiError> {
+    let writer = app.authorize_write(&head.headers)?;
     let ArtifactPath { artifact_id } = path(head)?;
     NoQuery::of(&head.uri)?;
-    Ok((tenant, artifact_id, expectation(&head.headers)?))
+    Ok((writer, artifact_id, expectation(&head.headers)?))
+}
+
+parameters! {
+    pub(super) struct Filters in Query {
+        /// Only artifacts that were retired at this time or later.
+        #[param(value_type = Option<String>, format = DateTime)]
+        since: Option<UnixNanos> = time,
+        /// Only artifacts that the API token with this name has retired.
+        #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
+        author: Option<Author> = Author::parse,
+    }
+}
+
+/// List the retired artifacts
+///
+/// Sorted by the bytes of their ids. An artifact that has come back is not listed. A page can have fewer than `limit` items, or none, and
+/// still have a next one.
+#[utoipa::path(
+    get,
+    path = "/retirements",
+    tag = "projections",
+    params(Filters, Paging),
+    responses((status = 200, description = "A page of the list.", body = RetirementPage), OfListing),
+)]
+pub(super) async fn list_retirements(
+    app: App,
+    TenantReader(tenant): TenantReader,
+    Query((Filters { since, author }, paging)): Query<(Filters, Paging)>,
+) -> Result<Response, ApiError> {
+    let after = paging.after(List::Retirements, |name| ArtifactId::parse(name).ok())?;
+    let page = app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit()).await?;
+    let is_wanted = |tombstone: &&Fact| author.is_none() || tombstone.author() == author.as_ref();
+    Ok(cacheable_json(&RetirementPage {
+        items: page.items.iter().filter(is_wanted).map(retirement).collect(),
+        next: page.next.map(|artifact| page::encode(List::Retirements, artifact.as_str())),
+    }))
+}
+
+pub(super) fn retirement(tombstone: &Fact) -> Retirement {
+    Retirement {
+        artifact_id: tombstone.artifact().to_string(),
+        retired_at: tombstone.first.time.to_text(),
+        stamp: tombstone.first.to_string(),
+        author: tombstone.author().map(Author::to_string),
+    }
 }

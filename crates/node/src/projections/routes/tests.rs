@@ -92,6 +92,7 @@ impl Node {
             wall_clock: Arc::clone(&options.wall_clock),
             cluster: None,
             lacks_peer_port: false,
+            had_earlier_release: false,
             region: Region::parse("eu").unwrap(),
             draining: Arc::default(),
             log_lines_lost: Arc::new(|| 0),

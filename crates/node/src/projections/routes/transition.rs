@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::projection::Post;
-use plimsoll_wire::http::v1::{Accepted, PostTransition};
+use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
 use super::{accepted_write, cursor, submitting};
 use crate::app::App;
@@ -19,6 +19,12 @@ use crate::http::response::json;
 /// Sets the status of an artifact, and adds its pull requests and issues. The response comes when the transition is on the disk of this
 /// node. A retry has the same `transition_id` and the same content: it changes nothing and gets 200, also at another node. The order of
 /// `produced_refs` does not matter.
+///
+/// With `occurred_at`, the order of the posts does not matter either: the transition that happened last gives the status. A repeat with an
+/// earlier time moves its transition back to that time.
+///
+/// A callback resolves refs and leaves the status as it is. It has a new `transition_id` and no `status`, or it is an earlier transition
+/// again, with pending refs now resolved.
 #[utoipa::path(
     post,
     path = "/projections/transitions",
@@ -31,11 +37,11 @@ use crate::http::response::json;
         ("Plimsoll-Ack" = Option<u32>, Header, minimum = 0,
             description = "The number of members that must have the transition on disk before the response. The default is 1."),
     ),
-    request_body(content = PostTransition, content_type = "application/json", description = "At most 1 MiB."),
+    request_body(content = NewTransition, content_type = "application/json", description = "At most 1 MiB."),
     responses(
         (status = 201, description = "The transition is accepted, and on the disk of this node.", body = Accepted,
             headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
-        (status = 200, description = "The transition was accepted before, and nothing has changed.", body = Accepted,
+        (status = 200, description = "The transition was accepted before. Only an earlier `occurred_at` changes anything.", body = Accepted,
             headers(("ETag" = String, description = "The version of the artifact, in double quotes."))),
         OfTransition,
     ),
@@ -70,11 +76,11 @@ struct Intent {
 
 async fn read(app: &App, request: Request) -> Result<Intent, ApiError> {
     let (head, body) = request.into_parts();
-    let tenant = app.authorize_write(&head.headers)?;
+    let (tenant, author) = app.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let expectation = expectation(&head.headers)?;
     let text = read_whole(app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation } })
+    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation, author: app.storable(&author) } })
 }

@@ -198,7 +198,7 @@ impl History {
             Operation::Track { artifact, number } => self.track(artifact, number).await,
             Operation::Retire(artifact) => {
                 let id = ArtifactId::parse(artifact_id(artifact)).unwrap();
-                drop(self.projections.retire(&self.tenant, id, Expectation::Any).await);
+                drop(self.projections.retire(&self.tenant, id, Expectation::Any, None).await);
             }
             Operation::Close(number) => {
                 let (url, state) = (url_of(number), PullRequestState::Closed);
@@ -254,15 +254,15 @@ impl History {
         let draft = Draft {
             artifact_id: artifact_id(artifact),
             transition_id: format!("t{}", self.operations),
-            status: format!("status-{}", self.operations),
+            status: Some(format!("status-{}", self.operations)),
             produced_refs: vec![RefDraft {
                 target_repo: "acme/web".to_owned(),
                 idempotency_key: format!("k{number}"),
                 resolution,
             }],
-            committed_version: None,
+            ..Draft::default()
         };
-        let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any };
+        let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: None };
         drop(self.projections.submit(&self.tenant, post).await);
     }
 

@@ -125,7 +125,7 @@ impl<'a> Oracle<'a> {
             let fact = decode_fact(&bytes).unwrap().fact;
             if let Some(transition) = fact.transition() {
                 let (status, numbers) = oracle.artifacts.entry(transition.artifact.to_string()).or_default();
-                *status = transition.status.to_string();
+                *status = transition.status.as_ref().unwrap().to_string();
                 numbers.extend(transition.refs().iter().map(|produced| produced.resolution.as_ref().unwrap().number));
             } else {
                 oracle.artifacts.remove(fact.artifact().as_str());

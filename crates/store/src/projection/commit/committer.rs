@@ -14,15 +14,16 @@ use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Body, Expectation, Fact, FactHash, FactKey, Fingerprint, Merge, Projection, RefRows, Refusal, Submission, Token,
-    Transition, Verdict, judge,
+    Fact, FactHash, FactKey, Fingerprint, Mentions, Merge, Projection, RefRows, Token, Transition,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity, StoredRemoval, StoredUsage};
 use plimsoll_wire::record::v2::{self, StoredHead};
+use plimsoll_wire::record::v3;
 
 use crate::engine::{Batch, Engine, EngineError, Table};
 use crate::error::{ReadError, WriteError};
+use crate::format;
 use crate::options::Options;
 use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::head_cache::{self, Heads};
@@ -33,9 +34,6 @@ use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
 use crate::projection::shared::{Changed, Shared};
-
-/// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
-pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 
 /// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
 const FILTER_SHARE: u64 = 16;
@@ -51,7 +49,9 @@ pub(crate) struct Committer {
 pub(crate) struct State {
     pub(crate) options: Options,
     node: NodeId,
-    clock: Clock,
+    pub(super) clock: Clock,
+    /// The format of the data directory.
+    format: u64,
     /// The sequence of the latest fact.
     pub(crate) sequence: u64,
     usages: BTreeMap<TenantId, StoredUsage>,
@@ -77,6 +77,7 @@ impl Committer {
             node: identity.node,
             clock: Clock::resume(identity.node, high_water, options.drift_max),
             heads: head_cache::cache(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
+            format: layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?,
             options,
             sequence,
             usages: BTreeMap::new(),
@@ -99,7 +100,8 @@ impl Committer {
     pub(crate) fn group(&mut self, room: Room) -> Group<'_> {
         let now = self.now();
         let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
-        Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, now }
+        let (changed, mentions) = (BTreeMap::new(), BTreeMap::new());
+        Group { staging, state: &mut self.state, changed, mentions, fact_changes: Vec::new(), room, now }
     }
 
     /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
@@ -145,6 +147,8 @@ pub(crate) struct Group<'a> {
     pub(crate) state: &'a mut State,
     /// By key of [`layout::head`].
     changed: BTreeMap<Vec<u8>, Change>,
+    /// Of the artifacts whose past has changed in this group. A merge takes the entry out, and puts it back if it succeeds.
+    mentions: BTreeMap<(TenantId, ArtifactId), Mentions>,
     fact_changes: Vec<FactChange>,
     room: Room,
     pub(crate) now: UnixNanos,
@@ -163,50 +167,6 @@ struct Change {
 }
 
 impl Group<'_> {
-    /// Decides on a transition a client posted.
-    pub(crate) fn submit(
-        &mut self,
-        tenant: &TenantId,
-        submission: Submission,
-        expectation: &Expectation,
-    ) -> Result<Accepted, WriteError> {
-        let Submission { transition, after } = submission;
-        let known = self.staging.known_transition(tenant, &transition.id)?.map(|known| known.fact);
-        let head = self.head(tenant, &transition.artifact)?;
-        let rows = self.rows(tenant, &transition, &head)?;
-        if judge(&transition, expectation, &head.projection, known.as_ref(), &rows)? == Verdict::Repeat {
-            return Ok(Accepted { repeated: true, token: token_of(&head.projection, &transition.artifact) });
-        }
-        self.check_room()?;
-        self.check_quota(tenant, &head.projection, new_refs(&transition, &rows))?;
-        if let Some(after) = after {
-            self.state.clock.observe_told(self.now, after.stamp)?;
-        }
-        let fact = Fact::new(Body::Transition(transition), self.state.clock.stamp(self.now));
-        self.admit(tenant, &fact, None, head, rows)
-    }
-
-    /// Decides on a client's wish to retire an artifact.
-    pub(crate) fn retire(
-        &mut self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-        expectation: &Expectation,
-    ) -> Result<Accepted, WriteError> {
-        let head = self.head(tenant, artifact)?;
-        if !head.projection.is_visible() {
-            return Err(WriteError::NotProjected);
-        }
-        if !expectation.holds(&head.projection, artifact) {
-            return Err(Refusal::Moved { token: head.projection.token(artifact) }.into());
-        }
-        self.check_room()?;
-        let stamp = self.state.clock.stamp(self.now);
-        let older = self.staging.known_tombstone(tenant, artifact)?;
-        let fact = Fact::new(Body::Tombstone(artifact.clone()), stamp);
-        self.admit(tenant, &fact, older, head, RefRows::default())
-    }
-
     /// Merges a fact, and stages all its effects. It replaces `known`: the stored fact with the same transition id, or the older
     /// tombstone, so that the stored facts do not depend on how many tombstones there were.
     pub(crate) fn admit(
@@ -218,42 +178,80 @@ impl Group<'_> {
         mut rows: RefRows,
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
-        let is_other = |other: &Fact| known.as_ref().is_none_or(|known| known.fact.first != other.first);
-        let others = || {
-            let all = self.staging.facts_of(tenant, artifact, &head.history);
-            all.filter(|fact| fact.as_ref().map_or(true, is_other))
-        };
+        let names = (tenant.clone(), artifact.clone());
+        let mut mentions = self.mentions.remove(&names).unwrap_or_default();
+        let history = self.staging.history_of(tenant, artifact, &head.history);
         let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
-        let merged = head.projection.merge(&mut rows, same, fact, others)?;
-        let token = token_of(&head.projection, artifact);
+        let merged = head.projection.merge((&mut rows, &mut mentions), same, fact, &history)?;
         if merged.merge == Merge::Duplicate {
-            return Ok(Accepted { repeated: true, token });
+            self.keep_mentions(names, mentions);
+            return Ok(Accepted::unchanged(&head.projection, fact));
         }
+        let accepted = Accepted { repeated: false, is_changed: true, ..Accepted::unchanged(&head.projection, fact) };
         let usage = self.usage(tenant)?;
-        let lost =
-            same.filter(|_| merged.conflict).map(|known| if merged.fact.body == known.body { fact } else { known });
+        let lost = same.and_then(|known| merged.lost_of(known, fact));
         let reuse = lost.map(|lost| self.reuse(tenant, &merged.fact, lost)).transpose()?;
         let removal = known.map(|known| self.staging.removal(known)).transpose()?;
         self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
-        self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(reuse.is_some()));
+        self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
+        self.keep_mentions(names, mentions);
+        self.raise_format_for(fact);
         self.keep_reuse(reuse.unwrap_or_default());
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
         head.sequence = self.state.sequence;
-        if [merged.fact.first.node, merged.fact.last.node].contains(&self.state.node) {
+        if merged.fact.first.node == self.state.node || merged.fact.first != merged.fact.last {
             self.state.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, &merged.fact);
         let (location, bytes) = self.staging.put_fact(tenant, &merged.fact, key, head.sequence);
-        self.staging.put_history(tenant, artifact, &mut head.history, (merged.fact.first, location));
+        self.staging.put_history(tenant, artifact, &mut head.history, (merged.fact.place(), location));
         let hash = FactHash::of(tenant, &merged.fact);
         self.state.fingerprint.add_hash(hash);
         self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
         self.set_usage(tenant, StoredUsage { facts: usage.facts + 1, bytes: usage.bytes + bytes });
         self.note_if_retired(&head);
-        self.change(tenant, artifact, token, head);
-        Ok(Accepted { repeated: false, token })
+        self.change(tenant, artifact, accepted.token, head);
+        Ok(accepted)
+    }
+
+    fn keep_mentions(&mut self, names: (TenantId, ArtifactId), mentions: Mentions) {
+        if mentions.is_loaded() {
+            self.mentions.insert(names, mentions);
+        }
+    }
+
+    /// Takes a stored transition out of its artifact. The change is part of the commit that follows.
+    pub(super) fn retract(&mut self, tenant: &TenantId, known: LocatedFact) -> Result<(), ReadError> {
+        let artifact = known.fact.artifact().clone();
+        let names = (tenant.clone(), artifact.clone());
+        let mut mentions = self.mentions.remove(&names).unwrap_or_default();
+        let mut head = self.head(tenant, &artifact)?;
+        let mut rows = self.rows(tenant, &head, known.fact.transition())?;
+        let history = self.staging.history_of(tenant, &artifact, &head.history);
+        head.projection.withdraw((&mut rows, &mut mentions), &known.fact, None, &history)?;
+        let usage = self.usage(tenant)?;
+        let removal = self.staging.removal(known)?;
+        self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
+        // From here on nothing fails.
+        self.keep_mentions(names, mentions);
+        head.sequence = self.next_sequence();
+        let usage = self.remove(tenant, &mut head, usage, Some(removal));
+        self.set_usage(tenant, usage);
+        let token = token_of(&head.projection, &artifact);
+        self.note_if_retired(&head);
+        self.change(tenant, &artifact, token, head);
+        Ok(())
+    }
+
+    /// Marks the data directory as one that earlier releases must refuse, if they cannot read this fact.
+    pub(super) fn raise_format_for(&mut self, fact: &Fact) {
+        if self.state.format < format::CURRENT && v3::is_needed_for(fact) {
+            self.state.format = format::CURRENT;
+            self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format::CURRENT));
+            tracing::info!(format = format::CURRENT, "earlier releases can no longer open this data directory");
+        }
     }
 
     /// Counts conflicts of rule 3 and of rule 6, and says where they are.
@@ -312,17 +310,18 @@ impl Group<'_> {
         self.changed.insert(layout::head(tenant, artifact), Change { token, head });
     }
 
-    /// The rows of the refs a transition names.
-    pub(crate) fn rows(
+    /// The rows of the refs that some transitions of one artifact name.
+    pub(crate) fn rows<'t>(
         &self,
         tenant: &TenantId,
-        transition: &Transition,
         head: &StoredHead,
+        transitions: impl IntoIterator<Item = &'t Transition>,
     ) -> Result<RefRows, ReadError> {
-        match head.projection.refs.count {
-            0 => Ok(RefRows::default()),
-            _ => self.staging.refs_named_by(tenant, transition, &head.refs),
+        let mut rows = RefRows::default();
+        for transition in transitions.into_iter().filter(|_| head.projection.refs.count > 0) {
+            self.staging.load_refs(tenant, transition, &head.refs, &mut rows)?;
         }
+        Ok(rows)
     }
 
     pub(crate) fn check_room(&self) -> Result<(), WriteError> {
@@ -347,20 +346,6 @@ impl Group<'_> {
         let high_water = self.state.clock.high_water().get();
         if !planted::has(Bug::HighWaterNotPersisted) {
             self.staging.put(Table::Meta, layout::CLOCK.to_vec(), v1::encode_number(high_water));
-        }
-    }
-
-    fn check_quota(&mut self, tenant: &TenantId, head: &Projection, new_refs: u64) -> Result<(), WriteError> {
-        let usage = self.usage(tenant)?;
-        let options = &self.state.options;
-        let quotas = [
-            (usage.facts + 1, options.tenant_facts_max, "transitions a tenant"),
-            (usage.bytes + 1, options.tenant_bytes_max, "bytes a tenant"),
-            (head.refs.count + new_refs, ARTIFACT_REFS_MAX, "refs an artifact"),
-        ];
-        match quotas.into_iter().find(|(wanted, limit, _)| wanted > limit) {
-            Some((_, limit, unit)) => Err(WriteError::QuotaExceeded { limit, unit }),
-            None => Ok(()),
         }
     }
 
@@ -410,13 +395,6 @@ impl Group<'_> {
         self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.state.fingerprint));
         Decision { batch: self.staging.into_batch(), changed, fact_changes: self.fact_changes }
     }
-}
-
-/// How many refs the transition brings that the artifact does not have.
-fn new_refs(transition: &Transition, rows: &RefRows) -> u64 {
-    let mut keys: Vec<_> = transition.refs().iter().map(|produced| &produced.key).collect();
-    keys.dedup();
-    keys.into_iter().filter(|key| rows.get(key).is_none()).count() as u64
 }
 
 pub(crate) fn token_of(projection: &Projection, artifact: &ArtifactId) -> Token {

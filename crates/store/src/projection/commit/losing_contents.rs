@@ -1,4 +1,4 @@
-//! Keeps the contents that lose to another one under the same transition id.
+//! Keeps the contents that lose to another one under the same transition id: a whole transition, or the resolution of a ref.
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::projection::{Fact, FactKey};

@@ -6,13 +6,13 @@
 
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::{Fact, Projection, RefRows};
+use plimsoll_domain::projection::{Fact, RefRows};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredWatermark};
 use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
-use crate::projection::commit::committer::{Group, token_of};
+use crate::projection::commit::committer::Group;
 use crate::projection::commit::request::{Accepted, Delivery};
 use crate::projection::commit::staging::LocatedFact;
 use crate::projection::layout;
@@ -68,7 +68,7 @@ impl Group<'_> {
         if known.is_none() && fact.last.time <= self.state.shared.purged_until() {
             let projection = self.head(tenant, fact.artifact())?.projection;
             if projection.purges(fact, self.state.shared.purged_until()) {
-                return Ok(Accepted { repeated: true, token: token_of(&projection, fact.artifact()) });
+                return Ok(Accepted::unchanged(&projection, fact));
             }
         }
         if known.as_ref().is_none_or(|known| known.fact != *fact) {
@@ -81,17 +81,20 @@ impl Group<'_> {
     }
 
     fn merge(&mut self, tenant: &TenantId, fact: &Fact, known: Option<LocatedFact>) -> Result<Accepted, WriteError> {
-        let (head, rows) = self.state_for(tenant, fact)?;
+        let (head, rows) = self.state_for(tenant, fact, known.as_ref())?;
         self.admit(tenant, fact, known, head, rows)
     }
 
     /// The head and the refs that a fact is merged into.
-    fn state_for(&mut self, tenant: &TenantId, fact: &Fact) -> Result<(StoredHead, RefRows), ReadError> {
+    fn state_for(
+        &mut self,
+        tenant: &TenantId,
+        fact: &Fact,
+        known: Option<&LocatedFact>,
+    ) -> Result<(StoredHead, RefRows), ReadError> {
         let head = self.head(tenant, fact.artifact())?;
-        let rows = match fact.transition() {
-            Some(transition) => self.rows(tenant, transition, &head)?,
-            None => RefRows::default(),
-        };
+        let replaced = known.and_then(|known| known.fact.transition());
+        let rows = self.rows(tenant, &head, fact.transition().into_iter().chain(replaced))?;
         Ok((head, rows))
     }
 
@@ -110,35 +113,16 @@ impl Group<'_> {
             let reuse = if is_new { self.reuse(tenant, &joined, fact)? } else { Vec::new() };
             let merged = self.merge(tenant, &joined, Some(known))?;
             self.count_conflicts((tenant, joined.artifact()), 0, usize::from(is_new));
+            self.raise_format_for(fact);
             self.keep_reuse(reuse);
             return Ok(merged);
         }
         // All that can fail is read before the first of the two artifacts changes.
-        let (head, rows) = self.state_for(tenant, &joined)?;
+        let (head, rows) = self.state_for(tenant, &joined, None)?;
         let reuse = self.reuse(tenant, &joined, &known.fact)?;
         self.retract(tenant, known)?;
         self.count_conflicts((tenant, joined.artifact()), 0, 1);
         self.keep_reuse(reuse);
         self.admit(tenant, &joined, None, head, rows)
-    }
-
-    /// Folds an artifact again without one of its facts. The change is part of the commit that follows.
-    fn retract(&mut self, tenant: &TenantId, known: LocatedFact) -> Result<(), ReadError> {
-        let artifact = known.fact.artifact().clone();
-        let mut head = self.head(tenant, &artifact)?;
-        let facts: Vec<Fact> = self.staging.facts_of(tenant, &artifact, &head.history).collect::<Result<_, _>>()?;
-        let others = facts.iter().filter(|fact| fact.first != known.fact.first);
-        let (projection, rows) = Projection::fold(others);
-        let usage = self.usage(tenant)?;
-        let removal = self.staging.removal(known)?;
-        self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
-        head.projection = Projection { seen: head.projection.seen, ..projection };
-        head.sequence = self.next_sequence();
-        let usage = self.remove(tenant, &mut head, usage, Some(removal));
-        self.set_usage(tenant, usage);
-        let token = token_of(&head.projection, &artifact);
-        self.note_if_retired(&head);
-        self.change(tenant, &artifact, token, head);
-        Ok(())
     }
 }

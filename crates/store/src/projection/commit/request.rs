@@ -1,7 +1,7 @@
 //! Requests to the writer, and their outcomes.
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::{Expectation, Submission, Token, Transition};
+use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
+use plimsoll_domain::projection::{Expectation, Fact, Projection, Submission, Token, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredFact};
@@ -14,10 +14,24 @@ use crate::projection::position::Position;
 /// An accepted or repeated write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Accepted {
-    /// Whether it was accepted before: nothing has changed.
+    /// Whether its content was accepted before.
     pub repeated: bool,
+    /// Whether a fact was stored. For a repeat, that is so only if it gives an earlier time.
+    pub is_changed: bool,
+    /// Whether it is a transition that does not give the status.
+    pub superseded: bool,
     /// The artifact's token as it stands now.
     pub token: Token,
+}
+
+impl Accepted {
+    /// The outcome for a fact that `projection` has already.
+    pub(super) fn unchanged(projection: &Projection, fact: &Fact) -> Self {
+        let winner = projection.winner.as_ref().map(|winner| &winner.transition);
+        let superseded = fact.transition().is_some_and(|transition| winner != Some(&transition.id));
+        let token = projection.token(fact.artifact()).expect("an artifact with a fact has a token");
+        Self { repeated: true, is_changed: false, superseded, token }
+    }
 }
 
 pub type Outcome = Result<Accepted, WriteError>;
@@ -27,6 +41,8 @@ pub type Outcome = Result<Accepted, WriteError>;
 pub struct Post {
     pub submission: Submission,
     pub expectation: Expectation,
+    /// `None` while a member has an earlier release. Only a fact that such a member merges in the same way is accepted then.
+    pub author: Option<Author>,
 }
 
 /// A part of a peer's feed.
@@ -76,7 +92,7 @@ pub(crate) struct Request {
 
 pub(crate) enum Work {
     Submit(TenantId, Vec<Post>, Option<Series>),
-    Retire(TenantId, ArtifactId, Expectation),
+    Retire(TenantId, ArtifactId, Expectation, Option<Author>),
     /// Facts of a peer.
     Receive(Delivery),
     /// Facts that were missing here.

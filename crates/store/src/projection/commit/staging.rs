@@ -7,8 +7,8 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
-use plimsoll_domain::projection::{Body, Fact, FactKey, RefKey, RefRows, RefState, Transition};
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::projection::{Body, Fact, FactKey, History, Place, RefKey, RefRows, RefState, Transition};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
 
@@ -80,21 +80,26 @@ impl<'a> Staging<'a> {
     }
 
     pub(crate) fn scan(&self, table: Table, prefix: &[u8]) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, ReadError> {
-        self.rows(table, prefix).collect()
+        self.rows(table, KeyRange::prefix(prefix), Direction::Forward).collect()
     }
 
-    /// All rows that begin with `prefix`, in order. They are read as they are taken.
+    /// The rows of a range. They are read as they are taken.
     fn rows<'s>(
         &'s self,
         table: Table,
-        prefix: &[u8],
+        range: KeyRange,
+        direction: Direction,
     ) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), ReadError>> + use<'s, 'a> {
-        let mut stored = self.engine.scan(table, KeyRange::prefix(prefix), Direction::Forward).peekable();
-        let mut staged = self.batch.range(table, KeyRange::prefix(prefix)).peekable();
+        let is_forward = matches!(direction, Direction::Forward);
+        let mut stored = self.engine.scan(table, range.clone(), direction).peekable();
+        let mut staged = self.batch.range(table, range);
+        let mut staged =
+            std::iter::from_fn(move || if is_forward { staged.next() } else { staged.next_back() }).peekable();
+        let order = move |key: &[u8], other: &[u8]| if is_forward { key.cmp(other) } else { other.cmp(key) };
         std::iter::from_fn(move || {
             loop {
                 let (next, before) = match (staged.peek(), stored.peek()) {
-                    (Some((key, _)), Some(Ok((other, _)))) => (Some(*key), (*key).cmp(other.as_slice())),
+                    (Some((key, _)), Some(Ok((other, _)))) => (Some(*key), order(key, other)),
                     (Some((key, _)), None) => (Some(*key), Ordering::Less),
                     (_, _) => (None, Ordering::Greater),
                 };
@@ -165,17 +170,28 @@ impl<'a> Staging<'a> {
         Ok(Some(LocatedFact { location, fact }))
     }
 
-    /// The facts of an artifact, by effective stamp, tombstones and hidden ones included. They are read as they are taken.
+    /// The facts of an artifact, by place, tombstones and hidden ones included. They are read as they are taken.
     pub(crate) fn facts_of(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
         history: &StoredHistory,
     ) -> impl Iterator<Item = Result<Fact, ReadError>> {
-        let apart = self.rows(Table::History, &layout::of_artifact(tenant, artifact));
+        let apart =
+            self.rows(Table::History, KeyRange::prefix(&layout::of_artifact(tenant, artifact)), Direction::Forward);
         let apart = apart.map(|row| Ok(v2::decode_location(&row?.1)?));
         let recent = history.recent.iter().map(|(_, location)| Ok(*location));
         apart.chain(recent).map(|location: Result<FactLocation, ReadError>| Ok(self.fact_at(location?)?.fact))
+    }
+
+    /// The same facts, for a merge.
+    pub(crate) const fn history_of<'s>(
+        &'s self,
+        tenant: &'s TenantId,
+        artifact: &'s ArtifactId,
+        in_head: &'s StoredHistory,
+    ) -> StagedHistory<'s, 'a> {
+        StagedHistory { staging: self, tenant, artifact, in_head }
     }
 
     /// Writes a fact into the log, to be found by its key. Returns its location, and the bytes it takes there.
@@ -212,11 +228,11 @@ impl<'a> Staging<'a> {
     /// joined fact or a greater tombstone, has the same one.
     pub(crate) fn remove_fact(&mut self, tenant: &TenantId, history: &mut StoredHistory, removal: Removal) {
         let Removal { known: LocatedFact { location, fact }, rest } = removal;
-        match history.recent.iter().position(|(stamp, _)| *stamp == fact.first) {
+        match history.recent.iter().position(|(place, _)| *place == fact.place()) {
             Some(at) => drop(history.recent.remove(at)),
             None => {
                 let prefix = layout::of_artifact(tenant, fact.artifact());
-                self.remove(Table::History, layout::history(&prefix, fact.first));
+                self.remove(Table::History, layout::history(&prefix, fact.place()));
             }
         }
         let row = layout::log(location.pack());
@@ -233,35 +249,35 @@ impl<'a> Staging<'a> {
         tenant: &TenantId,
         artifact: &ArtifactId,
         history: &mut StoredHistory,
-        (stamp, location): (Timestamp, FactLocation),
+        (place, location): (Place, FactLocation),
     ) {
         let prefix = || layout::of_artifact(tenant, artifact);
-        if Some(stamp) <= history.apart {
-            return self.put(Table::History, layout::history(&prefix(), stamp), v2::encode_location(location));
+        if Some(place) <= history.apart {
+            return self.put(Table::History, layout::history(&prefix(), place), v2::encode_location(location));
         }
-        match history.recent.binary_search_by_key(&stamp, |(stamp, _)| *stamp) {
+        match history.recent.binary_search_by_key(&place, |(place, _)| *place) {
             Ok(at) => history.recent[at].1 = location,
-            Err(at) => history.recent.insert(at, (stamp, location)),
+            Err(at) => history.recent.insert(at, (place, location)),
         }
         if history.recent.len() <= RECENT_MAX {
             return;
         }
         let prefix = prefix();
-        for (stamp, location) in history.recent.drain(..RECENT_MAX / 2) {
-            self.batch.put(Table::History, layout::history(&prefix, stamp), v2::encode_location(location));
-            history.apart = Some(stamp);
+        for (place, location) in history.recent.drain(..RECENT_MAX / 2) {
+            self.batch.put(Table::History, layout::history(&prefix, place), v2::encode_location(location));
+            history.apart = Some(place);
         }
     }
 
-    /// The refs a transition names, as far as they are known.
-    pub(crate) fn refs_named_by(
+    /// Loads the refs a transition names, as far as they are known.
+    pub(crate) fn load_refs(
         &self,
         tenant: &TenantId,
         transition: &Transition,
         refs: &StoredRefs,
-    ) -> Result<RefRows, ReadError> {
-        let mut rows = RefRows::default();
-        for key in transition.refs().iter().map(|produced| &produced.key) {
+        rows: &mut RefRows,
+    ) -> Result<(), ReadError> {
+        for key in transition.ref_states().map(|produced| &produced.key) {
             let known = match refs {
                 StoredRefs::Here(refs) => index_of(refs, key).ok().map(|at| refs[at].1.clone()),
                 StoredRefs::Apart => self.ref_apart(tenant, &transition.artifact, key)?,
@@ -270,7 +286,7 @@ impl<'a> Staging<'a> {
                 rows.load(key.clone(), state);
             }
         }
-        Ok(rows)
+        Ok(())
     }
 
     fn ref_apart(
@@ -303,7 +319,10 @@ impl<'a> Staging<'a> {
             }
         }
         let apart = match refs {
-            StoredRefs::Apart => rows.changed().map(|(key, state)| (key.clone(), state.clone())).collect(),
+            StoredRefs::Apart => {
+                rows.removed().for_each(|key| self.remove(Table::Ref, layout::produced_ref(&prefix(), key)));
+                rows.changed().map(|(key, state)| (key.clone(), state.clone())).collect()
+            }
             StoredRefs::Here(here) => {
                 change(here, rows);
                 if fit(here) {
@@ -321,6 +340,29 @@ impl<'a> Staging<'a> {
     }
 }
 
+/// The facts of one artifact, staged ones included.
+pub(crate) struct StagedHistory<'s, 'a> {
+    staging: &'s Staging<'a>,
+    tenant: &'s TenantId,
+    artifact: &'s ArtifactId,
+    in_head: &'s StoredHistory,
+}
+
+impl History for StagedHistory<'_, '_> {
+    type Error = ReadError;
+
+    fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, ReadError>> {
+        let is_between = move |place: Place| Some(place) > after && before.is_none_or(|before| place < before);
+        let recent = self.in_head.recent.iter().rev().filter(move |(place, _)| is_between(*place));
+        let range =
+            layout::history_range(&layout::of_artifact(self.tenant, self.artifact), self.in_head, after, before);
+        let apart = range.into_iter().flat_map(|range| self.staging.rows(Table::History, range, Direction::Backward));
+        let locations =
+            recent.map(|(_, location)| Ok(*location)).chain(apart.map(|row| Ok(v2::decode_location(&row?.1)?)));
+        locations.map(|location: Result<FactLocation, ReadError>| Ok(self.staging.fact_at(location?)?.fact))
+    }
+}
+
 /// When an artifact was retired, if it still is and has more facts than its tombstone.
 pub(crate) fn retired_with_history(head: &StoredHead) -> Option<UnixNanos> {
     let has_history = head.history.recent.len() > 1 || head.history.apart.is_some();
@@ -329,6 +371,7 @@ pub(crate) fn retired_with_history(head: &StoredHead) -> Option<UnixNanos> {
 
 /// Applies the changes of a merge to the refs of a head.
 fn change(refs: &mut Vec<(RefKey, RefState)>, rows: &RefRows) {
+    refs.retain(|(key, _)| rows.removed().all(|removed| removed != key));
     for (key, state) in rows.changed() {
         match index_of(refs, key) {
             Ok(at) => refs[at].1 = state.clone(),

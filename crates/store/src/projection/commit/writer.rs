@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use plimsoll_domain::id::TenantId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use tokio::sync::mpsc;
@@ -215,17 +214,18 @@ impl Writer {
 impl Decided {
     fn by(group: &mut Group<'_>, request: Request) -> Self {
         let Request { work, reply, room } = request;
-        let mut submit = |tenant: &TenantId, post: Post| group.submit(tenant, post.submission, &post.expectation);
         let outcomes = match work {
-            Work::Submit(tenant, posts, None) => posts.into_iter().map(|post| submit(&tenant, post)).collect(),
+            Work::Submit(tenant, posts, None) => posts.into_iter().map(|post| group.submit(&tenant, post)).collect(),
             Work::Submit(tenant, posts, Some(series)) => {
                 let decide = |post: Post| {
                     let artifact = post.submission.transition.artifact.clone();
-                    series.decide(&artifact, || submit(&tenant, post))
+                    series.decide(&artifact, || group.submit(&tenant, post))
                 };
                 posts.into_iter().map(decide).collect()
             }
-            Work::Retire(tenant, artifact, expectation) => vec![group.retire(&tenant, &artifact, &expectation)],
+            Work::Retire(tenant, artifact, expectation, author) => {
+                vec![group.retire(&tenant, &artifact, &expectation, author)]
+            }
             Work::Receive(delivery) => group.receive(delivery),
             Work::Absorb(facts) => group.absorb(&facts),
             Work::Meta(rows) => {

@@ -62,12 +62,12 @@ pub struct ActivityList {
 /// One change of an artifact, or of the ledger.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Activity {
-    /// `artifact`, `directive`, `pull_request`, `commit`, `validation`, `package` or `environment`.
+    /// `artifact`, `retirement` (of an artifact), `directive`, `pull_request`, `commit`, `validation`, `package` or `environment`.
     #[schema(value_type = ActivityKind)]
     pub kind: String,
     /// The artifact, the directive, the URL of the pull request, the queue of the commit or validation, the package, or the environment.
     pub name: String,
-    /// By kind. `artifact`: its status. `directive`: `written`, `frozen` or `retired`. `pull_request`: `open`, `closed` or `merged`.
+    /// By kind. `artifact`: its status. `retirement`: `retired`. `directive`: `written`, `frozen` or `retired`. `pull_request`: `open`, `closed` or `merged`.
     /// `commit`: `pushed`. `validation`: `green` or `red`. `package`: `finalized`. `environment`: `deployed`.
     #[schema(value_type = ActivityState)]
     pub state: String,
@@ -92,6 +92,9 @@ pub struct Activity {
     /// The URL of a resolved ref in the artifact's transition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pr_url: Option<String>,
+    /// The name of the API token that posted the artifact's transition, or retired it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
 }
 
 /// Who made a change of the ledger, and where.

@@ -178,7 +178,7 @@ open_enums! {
     /// The kind of thing that has changed.
     ActivityKind {
         Artifact = "artifact", Directive = "directive", PullRequest = "pull_request", Commit = "commit",
-        Validation = "validation", Package = "package", Environment = "environment",
+        Validation = "validation", Package = "package", Environment = "environment", Retirement = "retirement",
     }
     /// What has happened to it.
     ActivityState {

@@ -1,11 +1,14 @@
-//! Which of some facts a node has: the question `held`, from version 3 on.
+//! Which of some facts a node has: the question `held`, from version 3 on, and `covered`, from version 14 on.
 
 use plimsoll_domain::projection::FactKey;
 
-use super::super::{FrameError, decode, encode};
+use super::super::{Blob, FrameError, decode, encode};
+use crate::record::v1::{StoredFact, decode_fact, encode_fact};
 
 /// The version that brought these frames.
 const SCHEMA: u8 = 3;
+
+const SCHEMA_COVERED: u8 = 14;
 
 pub const HELD_MAX: usize = 4_096;
 
@@ -26,7 +29,21 @@ pub fn decode_ask_held(frame: &[u8]) -> Result<Vec<FactKey>, FrameError> {
     Ok(keys.into_iter().map(FactKey::new).collect())
 }
 
-/// Writes the answer to it, with its length: for each, whether it is there.
+/// Writes the question `covered`, with its length: at most [`HELD_MAX`] facts, as stored records.
+pub fn encode_ask_covered(facts: &[StoredFact]) -> Vec<u8> {
+    let records = facts.iter().map(|stored| Blob(encode_fact(&stored.tenant, &stored.fact)));
+    encode(SCHEMA_COVERED, &records.collect::<Vec<_>>())
+}
+
+pub fn decode_ask_covered(frame: &[u8]) -> Result<Vec<StoredFact>, FrameError> {
+    let records: Vec<Blob> = decode(SCHEMA_COVERED, frame)?;
+    if records.len() > HELD_MAX {
+        return Err(FrameError::Field { field: "facts", rule: format!("must be at most {HELD_MAX}") });
+    }
+    records.iter().map(|Blob(record)| decode_fact(record).map_err(FrameError::text("facts"))).collect()
+}
+
+/// Writes the answer to either question, with its length: for each, whether it is there.
 pub fn encode_held(held: &[bool]) -> Vec<u8> {
     encode(SCHEMA, &held)
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_cluster::projection::acknowledging::Awaiting;
-use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
+use plimsoll_domain::id::{ArtifactId, Author, TenantId, TransitionId};
 use plimsoll_domain::projection::{Expectation, Transition};
 use plimsoll_store::Accepted;
 use plimsoll_store::error::WriteError;
@@ -34,6 +34,7 @@ const ANSWER_BYTES: usize = 288;
 pub(super) struct GroupSender {
     app: App,
     tenant: TenantId,
+    author: Author,
     acknowledgements: u32,
     _awaiting: Option<Arc<Awaiting>>,
     series: Series,
@@ -79,9 +80,9 @@ pub(super) struct Answers {
 }
 
 impl GroupSender {
-    pub(super) fn new(app: App, tenant: TenantId, acknowledgements: u32, series: Series) -> Self {
+    pub(super) fn new(app: App, (tenant, author): (TenantId, Author), acknowledgements: u32, series: Series) -> Self {
         let _awaiting = accepted_write::awaiting(&app, acknowledgements).map(Arc::new);
-        Self { app, tenant, acknowledgements, _awaiting, series }
+        Self { app, tenant, author, acknowledgements, _awaiting, series }
     }
 
     /// Enqueues as many lines as the rate limit allows, at least one; waits for that, and for room at the writer. If it is cancelled,
@@ -103,12 +104,13 @@ impl GroupSender {
 
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
+        let author = self.app.storable(&self.author);
         let lines = lines
             .into_iter()
             .map(|line| {
                 let submission = line?;
                 let mut remembered = Remembered::of(&submission.transition);
-                let post = Post { submission, expectation: Expectation::Any };
+                let post = Post { submission, expectation: Expectation::Any, author: author.clone() };
                 if submitting::may_need_members(&self.app, &post.submission.transition) {
                     remembered.whole = Some(post.submission.transition.clone());
                 }

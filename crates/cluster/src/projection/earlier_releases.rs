@@ -1,0 +1,56 @@
+//! Compatibility with protocol 13 and older, whose members cannot read facts with a time, an author, or no status.
+//!
+//! No node accepts such facts while one of those is a member. But one can join later. It then gets the facts without their provenance, on
+//! which no fingerprint depends. It refuses a fact with a time or without a status, and does not become ready.
+
+use plimsoll_domain::id::NodeId;
+use plimsoll_domain::projection::Fact;
+use plimsoll_wire::peer::HAS_PLACES;
+use plimsoll_wire::peer::v1::RosterEntry;
+use plimsoll_wire::record::RecordError;
+use plimsoll_wire::record::v1::{decode_fact, encode_fact};
+
+use crate::context::Context;
+
+/// Whether a roster entry is that of a member with an earlier release.
+pub(crate) const fn is_earlier(entry: &RosterEntry) -> bool {
+    !entry.gone && entry.member.versions.newest < HAS_PLACES
+}
+
+/// Whether any member has an earlier release, connected or not.
+pub(crate) fn has_any(context: &Context) -> bool {
+    context.options.versions.newest < HAS_PLACES
+        || context.roster.view(|peers| peers.values().any(|peer| is_earlier(&peer.entry)))
+}
+
+/// The form in which a peer gets facts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FactForm {
+    Whole,
+    WithoutProvenance,
+}
+
+impl FactForm {
+    pub(crate) fn for_peer(context: &Context, peer: NodeId) -> Self {
+        match context.roster.peer(peer, |peer| is_earlier(&peer.entry)) {
+            Some(true) => Self::WithoutProvenance,
+            _ => Self::Whole,
+        }
+    }
+
+    pub(crate) fn of(self, fact: Fact) -> Fact {
+        match self {
+            Self::Whole => fact,
+            Self::WithoutProvenance => Fact { provenance: None, ..fact },
+        }
+    }
+
+    /// The same for a stored record.
+    pub(crate) fn of_record(self, record: Vec<u8>) -> Result<Vec<u8>, RecordError> {
+        if self == Self::Whole {
+            return Ok(record);
+        }
+        let stored = decode_fact(&record)?;
+        Ok(encode_fact(&stored.tenant, &self.of(stored.fact)))
+    }
+}

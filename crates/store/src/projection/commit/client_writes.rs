@@ -1,0 +1,110 @@
+//! Decides on the writes of clients: posts and retirements. Each that changes something gets a stamp of this node.
+
+use plimsoll_domain::id::{ArtifactId, Author, TenantId};
+use plimsoll_domain::projection::{
+    Body, Expectation, Fact, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
+};
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+
+use crate::error::WriteError;
+use crate::projection::commit::committer::Group;
+use crate::projection::commit::request::{Accepted, Post};
+
+/// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
+pub const ARTIFACT_REFS_MAX: u64 = 10_000;
+
+impl Group<'_> {
+    /// Decides on a transition a client posted.
+    pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
+        let Post { submission, expectation, author } = post;
+        let known = self.staging.known_transition(tenant, &submission.transition.id)?;
+        let head = self.head(tenant, &submission.transition.artifact)?;
+        let rows = self.rows(tenant, &head, [&submission.transition])?;
+        let verdict =
+            judge(&submission, &expectation, &head.projection, known.as_ref().map(|known| &known.fact), &rows)?;
+        if let Some(known) = known.as_ref().filter(|_| verdict == Verdict::Repeat) {
+            return Ok(Accepted::unchanged(&head.projection, &known.fact));
+        }
+        if author.is_none() {
+            check_earlier_releases_agree(&submission, verdict)?;
+        }
+        self.check_room()?;
+        if verdict == Verdict::Accept {
+            self.check_quota(tenant, head.projection.refs.count + new_refs(&submission.transition, &rows))?;
+        }
+        self.observe_times(&submission)?;
+        let Submission { transition, occurred_at, .. } = submission;
+        let provenance = author.map(|author| Provenance { author, previous_tombstone: None });
+        let fact = Fact { occurred_at, provenance, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        let accepted = self.admit(tenant, &fact, known, head, rows)?;
+        Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
+    }
+
+    /// Decides on a client's wish to retire an artifact. For `author`, see [`Post::author`].
+    pub(crate) fn retire(
+        &mut self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        expectation: &Expectation,
+        author: Option<Author>,
+    ) -> Result<Accepted, WriteError> {
+        let head = self.head(tenant, artifact)?;
+        if !head.projection.is_visible() {
+            return Err(WriteError::NotProjected);
+        }
+        if !expectation.holds(&head.projection, artifact) {
+            return Err(Refusal::Moved { token: head.projection.token(artifact) }.into());
+        }
+        self.check_room()?;
+        let older = self.staging.known_tombstone(tenant, artifact)?;
+        let provenance = author.map(|author| Provenance { author, previous_tombstone: head.projection.tombstone });
+        let fact = Fact { provenance, ..Fact::new(Body::Tombstone(artifact.clone()), self.stamp()) };
+        self.admit(tenant, &fact, older, head, RefRows::default())
+    }
+
+    fn stamp(&mut self) -> Timestamp {
+        self.state.clock.stamp(self.now)
+    }
+
+    /// Moves the clock past the times of a post, so that its stamp is later than both. If either is too far ahead, nothing moves.
+    fn observe_times(&mut self, submission: &Submission) -> Result<(), WriteError> {
+        let times: [(Option<UnixNanos>, _); 2] = [
+            (submission.occurred_at, "occurred_at"),
+            (submission.after.map(|after| after.stamp.time), "committed_version"),
+        ];
+        let Some((Some(time), field)) = times.into_iter().max() else { return Ok(()) };
+        let (now, told) = (self.now, Timestamp { time, node: self.state.clock.node() });
+        self.state.clock.observe_told(now, told).map_err(|drift| WriteError::AheadOfClock { field, time, now, drift })
+    }
+
+    /// `refs` is how many the artifact would have.
+    fn check_quota(&mut self, tenant: &TenantId, refs: u64) -> Result<(), WriteError> {
+        let usage = self.usage(tenant)?;
+        let options = &self.state.options;
+        let quotas = [
+            (usage.facts + 1, options.tenant_facts_max, "transitions a tenant"),
+            (usage.bytes + 1, options.tenant_bytes_max, "bytes a tenant"),
+            (refs, ARTIFACT_REFS_MAX, "refs an artifact"),
+        ];
+        match quotas.into_iter().find(|(wanted, limit, _)| wanted > limit) {
+            Some((_, limit, unit)) => Err(WriteError::QuotaExceeded { limit, unit }),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Refuses a post that a member with an earlier release would merge differently.
+fn check_earlier_releases_agree(submission: &Submission, verdict: Verdict) -> Result<(), WriteError> {
+    if submission.transition.status.is_none() || verdict == Verdict::Resolve {
+        return Err(WriteError::UpgradeNeeded { feature: "a callback" });
+    }
+    if submission.occurred_at.is_some() {
+        return Err(WriteError::UpgradeNeeded { feature: "occurred_at" });
+    }
+    Ok(())
+}
+
+/// How many refs the transition brings that the artifact does not have.
+fn new_refs(transition: &Transition, rows: &RefRows) -> u64 {
+    transition.ref_states().filter(|produced| rows.get(&produced.key).is_none()).count() as u64
+}

@@ -1,0 +1,238 @@
+//! Reads the history of an artifact, by place, and what is left of a retired one.
+
+use plimsoll_domain::id::{ArtifactId, Status, TenantId};
+use plimsoll_domain::projection::{Fact, Place, Transition};
+use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory};
+
+use crate::engine::{Direction, Table};
+use crate::error::ReadError;
+use crate::projection::commit::staging::Staging;
+use crate::projection::layout;
+use crate::projection::pages::{PAGE_ROWS_MAX, Page, YIELD_ROWS};
+use crate::projection::projections::{Projections, retry_if_moved};
+
+/// The most bytes of refs in one read of visible facts.
+const VISIBLE_BYTES_MAX: usize = 16 << 20;
+
+/// A page of a history ends with the transition that reaches this many refs: some megabytes at most.
+const PAGE_REFS: usize = 2_048;
+
+/// A transition of an artifact's history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Past {
+    pub fact: Fact,
+    /// Its own status. For a callback, that of the transition before it, or of the first one if it precedes them all.
+    pub status: Status,
+}
+
+/// The transitions of an artifact that count, or that counted until it was retired.
+struct Life<'a> {
+    projections: &'a Projections,
+    tenant: &'a TenantId,
+    artifact: &'a ArtifactId,
+    head: StoredHead,
+    /// The place of the tombstone before them.
+    floor: Option<Place>,
+}
+
+impl Projections {
+    /// The visible transitions of an artifact, the greatest place first, from the one before `before` on; `None` where the
+    /// artifact is not projected here.
+    pub async fn history(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        before: Option<Place>,
+        limit: usize,
+    ) -> Result<Option<Page<Past, Place>>, ReadError> {
+        retry_if_moved(|| async {
+            let Some(life) = self.present_life(tenant, artifact).await? else { return Ok(None) };
+            life.page(before, limit).await.map(Some)
+        })
+        .await
+    }
+
+    /// The tombstone of a retired artifact, and a page of the transitions that it has hidden, as far as they are not purged. `None`
+    /// where the artifact is not retired.
+    pub async fn retired_history(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        before: Option<Place>,
+        limit: usize,
+    ) -> Result<Option<(Fact, Page<Past, Place>)>, ReadError> {
+        retry_if_moved(|| async {
+            let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+            let Some(tombstone) = self.tombstone_of(tenant, artifact, &head).await? else { return Ok(None) };
+            let floor = tombstone.provenance.as_ref().and_then(|provenance| provenance.previous_tombstone);
+            let life = Life { projections: self, tenant, artifact, head, floor: floor.map(Place::from) };
+            Ok(Some((tombstone, life.page(before, limit).await?)))
+        })
+        .await
+    }
+
+    /// The tombstone of an artifact, if it is retired.
+    pub async fn retirement(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Fact>, ReadError> {
+        retry_if_moved(|| async {
+            let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+            self.tombstone_of(tenant, artifact, &head).await
+        })
+        .await
+    }
+
+    async fn tombstone_of(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        head: &StoredHead,
+    ) -> Result<Option<Fact>, ReadError> {
+        let tombstone = match head.projection.is_visible() {
+            true => None,
+            false => Staging::over(&*self.engine).known_tombstone(tenant, artifact)?,
+        };
+        self.wait_durable(tombstone.as_ref().map_or(0, |known| known.location.sequence).max(head.sequence)).await?;
+        Ok(tombstone.map(|known| known.fact))
+    }
+
+    /// The facts of an artifact that a reader sees and that are `wanted`, the greatest place first: up to `limit` of them and some 16 MiB,
+    /// among the [`PAGE_ROWS_MAX`] greatest.
+    pub async fn visible_facts(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        limit: usize,
+        wanted: impl Fn(&Fact) -> bool,
+    ) -> Result<Vec<Fact>, ReadError> {
+        retry_if_moved(|| async {
+            let Some(life) = self.present_life(tenant, artifact).await? else { return Ok(Vec::new()) };
+            life.facts_where(limit, &wanted).await
+        })
+        .await
+    }
+
+    async fn present_life<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        artifact: &'a ArtifactId,
+    ) -> Result<Option<Life<'a>>, ReadError> {
+        let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+        if !head.projection.is_visible() {
+            self.wait_durable(head.sequence).await?;
+            return Ok(None);
+        }
+        Ok(Some(Life { projections: self, tenant, artifact, floor: head.projection.floor(), head }))
+    }
+
+    /// The entries of a history, the greatest place first: those in the head, then those in the table. An entry that has moved to the table
+    /// since the head was read appears once.
+    pub(crate) fn entries<'a>(
+        &'a self,
+        prefix: &[u8],
+        history: &'a StoredHistory,
+        before: Option<Place>,
+    ) -> impl Iterator<Item = Result<(Place, FactLocation), ReadError>> + Send + use<'a> {
+        let is_before = move |place: Place| before.is_none_or(|before| place < before);
+        let recent = history.recent.iter().rev().filter(move |(place, _)| is_before(*place)).map(|entry| Ok(*entry));
+        let range = layout::history_range(prefix, history, None, before);
+        let apart = range.map(|range| self.engine.scan(Table::History, range, Direction::Backward));
+        recent.chain(apart.into_iter().flatten().map(|row| {
+            let (key, value) = row?;
+            let location = v2::decode_location(&value)?;
+            let place = layout::history_place(&key).ok_or(ReadError::Dangling { sequence: location.sequence })?;
+            Ok((place, location))
+        }))
+    }
+}
+
+impl Life<'_> {
+    /// The transitions before a place, the greatest place first, each with its sequence.
+    fn transitions(&self, before: Option<Place>) -> impl Iterator<Item = Result<(u64, Fact), ReadError>> + Send {
+        let prefix = layout::of_artifact(self.tenant, self.artifact);
+        let entries = self.projections.entries(&prefix, &self.head.history, before);
+        let entries = entries.take_while(|entry| !matches!(entry, Ok((place, _)) if Some(*place) <= self.floor));
+        let facts = entries.map(|entry| {
+            let (_, location) = entry?;
+            let stored = self.projections.fact_at(location)?;
+            let own = stored.filter(|stored| stored.tenant == *self.tenant && stored.fact.artifact() == self.artifact);
+            Ok((location.sequence, own.ok_or(ReadError::Dangling { sequence: location.sequence })?.fact))
+        });
+        facts.filter(|fact| !matches!(fact, Ok((_, fact)) if fact.transition().is_none()))
+    }
+
+    async fn facts_where(&self, limit: usize, wanted: impl Fn(&Fact) -> bool) -> Result<Vec<Fact>, ReadError> {
+        let (mut facts, mut bytes) = (Vec::new(), 0);
+        let mut newest = self.head.sequence;
+        for transition in self.transitions(None).take(PAGE_ROWS_MAX) {
+            if facts.len() == limit || bytes > VISIBLE_BYTES_MAX {
+                break;
+            }
+            let (sequence, fact) = transition?;
+            newest = newest.max(sequence);
+            if wanted(&fact) {
+                bytes += fact.transition().map_or(0, Transition::refs_text_bytes);
+                facts.push(fact);
+            }
+        }
+        self.projections.wait_durable(newest).await?;
+        Ok(facts)
+    }
+
+    async fn page(&self, before: Option<Place>, limit: usize) -> Result<Page<Past, Place>, ReadError> {
+        let (mut facts, mut refs, mut next) = (Vec::<Fact>::new(), 0, None);
+        let mut newest = self.head.sequence;
+        for transition in self.transitions(before) {
+            if facts.len() == limit || refs >= PAGE_REFS {
+                next = facts.last().map(Fact::place);
+                break;
+            }
+            let (sequence, fact) = transition?;
+            newest = newest.max(sequence);
+            refs += fact.refs().len();
+            facts.push(fact);
+            if facts.len() % YIELD_ROWS == 0 {
+                tokio::task::yield_now().await;
+            }
+        }
+        let mut status = match facts.last().filter(|oldest| status_of(oldest).is_none()) {
+            Some(callback) => self.status_at(callback.place()).await?,
+            None => None,
+        };
+        self.projections.wait_durable(newest).await?;
+        // Callbacks are left out only where no transition has a status: those with one are purged.
+        let items = facts.into_iter().rev().filter_map(|fact| {
+            status = status_of(&fact).or(status.take());
+            Some(Past { status: status.clone()?, fact })
+        });
+        let mut items: Vec<Past> = items.collect();
+        items.reverse();
+        Ok(Page { items, next })
+    }
+
+    /// The status of the last transition before a place, or else of the first one after it.
+    async fn status_at(&self, place: Place) -> Result<Option<Status>, ReadError> {
+        if let Some(winner) = self.head.projection.winner.as_ref().filter(|winner| winner.place < place) {
+            return Ok(Some(winner.status.clone()));
+        }
+        let mut found = None;
+        let earlier_then_all = self.transitions(Some(place)).chain(self.transitions(None));
+        for (looked_at, transition) in earlier_then_all.enumerate() {
+            let (sequence, fact) = transition?;
+            if let Some(status) = status_of(&fact) {
+                found = Some((sequence, status));
+                if fact.place() < place {
+                    break;
+                }
+            }
+            if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
+                tokio::task::yield_now().await;
+            }
+        }
+        let (sequence, status) = found.unzip();
+        self.projections.wait_durable(sequence.unwrap_or(0)).await?;
+        Ok(status)
+    }
+}
+
+fn status_of(fact: &Fact) -> Option<Status> {
+    fact.transition()?.status.clone()
+}

@@ -1,0 +1,160 @@
+//! The JSON of a post, and of the history and the retirement of an artifact.
+
+use plimsoll_domain::projection::{Draft, RefDraft};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{PostTransition, ProducedRef};
+
+/// A transition to post. Without a `status` it is a callback, which only resolves refs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct NewTransition {
+    /// The id of the artifact: 1 to 256 bytes of UTF-8, no control characters.
+    #[schema(min_length = 1, max_length = 256, example = "spec-login-flow")]
+    pub artifact_id: String,
+    /// The id of this transition within the tenant: 1 to 128 bytes of printable ASCII; a UUID is recommended. A retry has the same id and
+    /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was retired.
+    #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
+    pub transition_id: String,
+    /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. A callback has no
+    /// status, and one or more refs that are all `resolved`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 64, example = "in_review")]
+    pub status: Option<String>,
+    /// The pull requests and issues that this transition opens or resolves: at most 256.
+    #[schema(max_items = 256)]
+    pub produced_refs: Vec<ProducedRef>,
+    /// When the transition happened, such as the time of its commit: RFC 3339, from 1970 on, and not in the future. The transition that
+    /// happened last gives the status. The default is the time at which a node first accepts it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, min_length = 20, max_length = 35, example = "2026-04-22T18:04:11Z")]
+    pub occurred_at: Option<String>,
+    /// The last version that the client has seen, if any. The new version will be later than this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 69, max_length = 69)]
+    pub committed_version: Option<String>,
+}
+
+impl NewTransition {
+    /// A transition that sets a status.
+    pub fn new(artifact_id: impl Into<String>, transition_id: impl Into<String>, status: impl Into<String>) -> Self {
+        Self { status: Some(status.into()), ..Self::callback(artifact_id, transition_id, Vec::new()) }
+    }
+
+    /// A callback: it resolves refs, and leaves the status as it is.
+    pub fn callback(
+        artifact_id: impl Into<String>,
+        transition_id: impl Into<String>,
+        resolved: Vec<ProducedRef>,
+    ) -> Self {
+        Self {
+            artifact_id: artifact_id.into(),
+            transition_id: transition_id.into(),
+            status: None,
+            produced_refs: resolved,
+            occurred_at: None,
+            committed_version: None,
+        }
+    }
+
+    /// Sets the refs.
+    #[must_use]
+    pub fn with_refs(self, produced_refs: Vec<ProducedRef>) -> Self {
+        Self { produced_refs, ..self }
+    }
+
+    /// Sets when the transition happened: RFC 3339.
+    #[must_use]
+    pub fn occurred_at(self, time: impl Into<String>) -> Self {
+        Self { occurred_at: Some(time.into()), ..self }
+    }
+}
+
+impl From<PostTransition> for NewTransition {
+    fn from(post: PostTransition) -> Self {
+        let PostTransition { artifact_id, transition_id, status, produced_refs, committed_version } = post;
+        Self { artifact_id, transition_id, status: Some(status), produced_refs, occurred_at: None, committed_version }
+    }
+}
+
+impl From<NewTransition> for Draft {
+    fn from(post: NewTransition) -> Self {
+        Self {
+            artifact_id: post.artifact_id,
+            transition_id: post.transition_id,
+            status: post.status,
+            produced_refs: post.produced_refs.into_iter().map(RefDraft::from).collect(),
+            occurred_at: post.occurred_at,
+            committed_version: post.committed_version,
+        }
+    }
+}
+
+impl From<PostTransition> for Draft {
+    fn from(post: PostTransition) -> Self {
+        NewTransition::from(post).into()
+    }
+}
+
+/// One transition of an artifact's history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryEntry {
+    /// The transition.
+    pub transition_id: String,
+    /// The status that it set. For a callback, the status that the artifact had at that point of its history.
+    pub status: String,
+    /// Its refs, sorted by `target_repo` and `idempotency_key`.
+    pub produced_refs: Vec<ProducedRef>,
+    /// The time and the node of its first acceptance.
+    pub stamp: String,
+    /// When it happened, if a writer gave a time before its first acceptance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    pub occurred_at: Option<String>,
+    /// The name of the API token that first posted it. Absent for posts to earlier releases, and for readers without an API token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    /// Present, and `true`, if it was posted without a status.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub callback: bool,
+}
+
+/// A page of a history, the transition that happened last first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryPage {
+    /// The transitions of this page.
+    pub items: Vec<HistoryEntry>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+    /// Present if the artifact is retired. The items are then the transitions that this retirement hides; none once they are purged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retirement: Option<Retirement>,
+}
+
+/// The retirement of an artifact.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Retirement {
+    /// The artifact.
+    pub artifact_id: String,
+    /// When it was retired.
+    #[schema(format = DateTime)]
+    pub retired_at: String,
+    /// The time and the node of the retirement.
+    pub stamp: String,
+    /// The name of the API token that retired it. Absent for retirements by earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+}
+
+/// A page of the retired artifacts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RetirementPage {
+    /// The retirements of this page, sorted by artifact. A page can have fewer than `limit` items, or none, and still have a next one.
+    pub items: Vec<Retirement>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
