@@ -22,6 +22,7 @@ mod golden;
 mod grpc;
 mod history;
 mod layering;
+mod order;
 mod overview;
 mod packages;
 mod partition;

@@ -14,6 +14,7 @@ mod identities;
 mod ledger;
 mod legion;
 mod load;
+mod order;
 mod packages;
 mod phases;
 mod planes;

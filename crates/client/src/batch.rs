@@ -3,7 +3,7 @@
 //! Order matters within an artifact: of two transitions the one accepted later decides the status. So the lines that
 //! need another attempt go in their order, and a line is *not* sent again once a later transition of its artifact was
 //! accepted: it would be stamped after that one and put an old status over a newer. Such a line keeps its transient
-//! answer, for its owner to look at. A node ends a batch at the first line that it may take later, so that this hardly
+//! answer, for its owner to look at. A line with `occurred_at`, and a callback without a status, are safe in any order. A node ends a batch at the first line that it may take later, so that this hardly
 //! happens: what follows has no answer, and goes with that line into the next attempt.
 //!
 //! The next attempt may be at another node. What was accepted there or here is one transition, so nothing is lost or
@@ -19,7 +19,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use plimsoll_wire::http::v1::{BatchBody, BatchLine};
+use plimsoll_wire::http::v1::{BatchBody, BatchLine, NewTransition};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -71,8 +71,8 @@ impl Client {
     /// Posts transitions, one JSON text a line, and returns one result a line. Lines without a result, or with a
     /// temporary failure, are retried.
     ///
-    /// A result is a temporary failure (such as 429 or 503) only if the line must not be retried, because a later
-    /// transition of its artifact was accepted. There can be up to [`BATCH_LINES_MAX`] lines. A line cannot be empty or
+    /// A result is a temporary failure (such as 429 or 503) only if the line must not be retried, because it has a status and
+    /// no `occurred_at`, and a later transition of its artifact was accepted. There can be up to [`BATCH_LINES_MAX`] lines. A line cannot be empty or
     /// have a line feed.
     ///
     /// If the batch moves to another node, or goes to another node than the last post of this client, the client first
@@ -265,6 +265,7 @@ impl BatchProgress {
         self.open.retain(|index| match &self.answers[*index] {
             None => true,
             answer if is_done(answer) => false,
+            Some(_) if is_safe_in_any_order(&lines[*index]) => true,
             Some(_) => !artifact_id(&lines[*index]).is_some_and(|artifact_id| {
                 last_accepted.get(artifact_id.as_str()).is_some_and(|accepted| accepted > index)
             }),
@@ -347,6 +348,11 @@ fn artifact_id(line: &[u8]) -> Option<String> {
         artifact_id: String,
     }
     serde_json::from_slice::<Named>(line).ok().map(|named| named.artifact_id)
+}
+
+/// Whether a line cannot put an old status over a newer one: it has a time, or no status.
+fn is_safe_in_any_order(line: &[u8]) -> bool {
+    serde_json::from_slice::<NewTransition>(line).is_ok_and(|line| line.occurred_at.is_some() || line.status.is_none())
 }
 
 fn check_lines(lines: &[Bytes]) -> Result<(), Cause> {

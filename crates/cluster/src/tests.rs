@@ -263,6 +263,7 @@ pub(crate) async fn converged(members: &[Member], facts: u64) {
 mod age;
 mod identities;
 mod meeting;
+mod order;
 mod purging;
 mod separate_clusters;
 mod spreading;

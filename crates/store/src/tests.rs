@@ -30,6 +30,7 @@ mod histories;
 mod hooked;
 mod invariants;
 mod notes;
+mod order;
 mod packs;
 mod purging;
 mod range_fingerprints;

@@ -4,10 +4,10 @@
 //! there with coverage.
 
 use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::projection::{Body, Fact, Submission, Token};
+use plimsoll_domain::projection::{Body, Fact, Place, Submission, Token};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::canonical::Value;
-use plimsoll_wire::http::v1::{PostTransition, ProducedRef};
+use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_wire::peer::ledger as about_ledger;
 use plimsoll_wire::peer::v1::{self as peer, Downstream, Page, Recent};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
@@ -16,24 +16,19 @@ use plimsoll_wire::record::{RecordError, v1, v2};
 
 /// The JSON body of a post: what is accepted is stored, read back, and told in the form it was posted in.
 pub fn json(data: &[u8]) {
-    let Ok(post) = serde_json::from_slice::<PostTransition>(data) else { return };
-    let Ok(submission) = Submission::parse(post.clone().into()) else { return };
-    let transition = submission.transition;
+    let Ok(mut post) = serde_json::from_slice::<NewTransition>(data) else { return };
+    let Ok(Submission { transition, occurred_at, .. }) = Submission::parse(post.clone().into()) else { return };
     assert_eq!(transition.refs().len(), post.produced_refs.len());
     let tenant = TenantId::parse("fuzz").expect("a tenant's name");
-    let stamp = Timestamp { time: UnixNanos::new(1), node: NodeId::new(2) };
-    let fact = Fact::new(Body::Transition(transition.clone()), stamp);
+    let stamp = Timestamp { time: UnixNanos::new(u64::MAX), node: NodeId::new(2) };
+    let occurred_at = Place::new(occurred_at, stamp).occurred_at();
+    let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.clone()), stamp) };
     let stored = v1::decode_fact(&v1::encode_fact(&tenant, &fact)).expect("an encoded fact decodes");
     assert_eq!(stored.fact, fact);
-    let told = PostTransition {
-        produced_refs: transition
-            .refs()
-            .iter()
-            .map(|produced| ProducedRef::from_parts(&produced.key, produced.resolution.as_ref()))
-            .collect(),
-        ..post
-    };
-    let again = Submission::parse(told.into()).expect("a returned transition can be posted");
+    let refs = transition.refs().iter();
+    post.produced_refs =
+        refs.map(|produced| ProducedRef::from_parts(&produced.key, produced.resolution.as_ref())).collect();
+    let again = Submission::parse(post.into()).expect("a returned transition can be posted");
     assert_eq!(again.transition, transition);
 }
 
@@ -171,6 +166,7 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, peer::decode_datagrams, peer::encode_datagrams);
     reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));
     reads_back(frame, peer::decode_ask_held, |keys| peer::encode_ask_held(keys));
+    reads_back(frame, peer::decode_ask_covered, |facts| peer::encode_ask_covered(facts));
     reads_back(frame, peer::decode_held, |held| peer::encode_held(held));
     reads_back(frame, peer::decode_question, peer::encode_question);
     reads_back(frame, peer::decode_answer, peer::encode_answer);

@@ -11,6 +11,7 @@ use super::ledger::{Written, all_vote, form};
 use super::load::{Load, PAUSE, under_load};
 use super::pushes::{self, Pushes};
 use super::{cluster, comes_to_rest};
+use crate::order::on_day;
 
 #[test]
 fn replacing_the_program_node_by_node_loses_nothing() {
@@ -27,10 +28,14 @@ fn replacing_the_program_node_by_node_loses_nothing() {
         written.more(50);
         load.more(cluster.running().collect::<Vec<_>>(), 100);
     };
+    let timed = on_day(1, "draft");
     let upgrade = |load: &Load<'_>| {
         for (number, is_rollback) in [(1, false), (2, false), (1, true), (3, false), (1, false)] {
             all_vote(&cluster);
             serves(load);
+            if number == 3 && old != binary() {
+                assert_eq!(cluster.post(2, &timed).problem(), "upgrade-needed");
+            }
             cluster.stop(number);
             serves(load);
             // `57c3043` can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
@@ -50,4 +55,5 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     pushes.check(&cluster);
     builds.check(&cluster);
     assert!(cluster.get(1, &format!("{QUEUE}?project=cart"))["warning"].is_null(), "results count after the upgrade");
+    assert_eq!(cluster.post(2, &timed).status, 201, "times count after the upgrade");
 }

@@ -1,7 +1,7 @@
 //! Posting batches.
 
 use bytes::Bytes;
-use plimsoll_wire::http::v1::BatchLine;
+use plimsoll_wire::http::v1::{BatchLine, NewTransition};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::json;
 
@@ -48,6 +48,17 @@ async fn each_line_has_its_answer_and_a_refused_one_fails_alone() {
     let (result, bodies) = post(vec![Reply::stream(NDJSON, &[first, rest])], &lines).await;
     assert_eq!(statuses(&result.unwrap()), [201, 422, 201]);
     assert_eq!(bodies, [body(&lines)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_line_with_a_time_is_retried_after_a_later_one_was_accepted() {
+    let timed = NewTransition::new("a", "1", "s").occurred_at(TIME);
+    let lines = [Bytes::from(serde_json::to_vec(&timed).unwrap()), line("a", "2")];
+    let first = [refused(Kind::AheadOfClock), ok("a", "2")].concat();
+    let (result, bodies) =
+        post(vec![Reply::stream(NDJSON, &[&first]), Reply::stream(NDJSON, &[&ok("a", "1")])], &lines).await;
+    assert_eq!(statuses(&result.unwrap()), [201, 201]);
+    assert_eq!(bodies, [body(&lines), body(&lines[..1])]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -176,15 +176,19 @@ impl IntoResponse for ApiError {
 #[cfg(test)]
 mod tests {
     use plimsoll_domain::clock::DriftExceeded;
+    use plimsoll_domain::timestamp::UnixNanos;
 
     use super::*;
 
     #[test]
-    fn the_error_for_a_future_token_names_the_committed_version_field() {
-        let drift = DriftExceeded { ahead: Duration::from_secs(9), drift_max: Duration::from_millis(500) };
-        let problem = ApiError::from(WriteError::FromTheFuture(drift)).problem;
-        assert!(problem.detail.starts_with("committed_version is "), "{problem:?}");
-        assert_eq!(problem.field.as_deref(), Some("committed_version"));
+    fn a_time_up_to_a_minute_ahead_is_to_be_retried_and_a_later_one_is_invalid() {
+        for (millis, kind) in [(501, Kind::AheadOfClock), (60_000, Kind::AheadOfClock), (60_001, Kind::InvalidField)] {
+            let drift = DriftExceeded { ahead: Duration::from_millis(millis), drift_max: Duration::from_millis(500) };
+            let (field, now) = ("committed_version", UnixNanos::default());
+            let error = ApiError::from(WriteError::AheadOfClock { field, time: now.after(drift.ahead), now, drift });
+            assert!(error.problem.detail.starts_with("committed_version is "), "{:?}", error.problem);
+            assert_eq!((error.kind(), error.problem.field.as_deref()), (kind, Some(field)));
+        }
     }
 
     #[test]

@@ -81,6 +81,15 @@ async fn a_transition_that_cannot_be_decided_leaves_nothing() {
     assert!(reads.await >= 4, "head, two refs and usage are read");
 }
 
+#[tokio::test]
+async fn an_earlier_time_that_cannot_be_decided_leaves_nothing() {
+    let reads = fail_each_read(async |store| {
+        let refs = (0..6).map(|key| pending(&key.to_string())).collect();
+        store.post(order::at(1, with_refs(draft("a", "t-1", "x"), refs))).await
+    });
+    assert!(reads.await >= 9, "the fact, its head, its refs and the history are read");
+}
+
 /// A fact that is joined with a known one, and makes the past another one.
 #[tokio::test]
 async fn a_fact_of_a_peer_that_cannot_be_merged_leaves_nothing() {

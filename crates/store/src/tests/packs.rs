@@ -259,12 +259,12 @@ fn as_of_version_1(engine: &Memory, tenant: &TenantId, id: &ArtifactId) {
         batch.put(Table::History, layout::history(&prefix, stamp), v1::encode_number(place.sequence));
         let row = layout::log(place.sequence);
         let pack = engine.get(Table::Log, &row).unwrap().unwrap();
-        let fact = v2::decode_pack(&pack).unwrap()[0].unwrap().to_vec();
-        if let Some(transition) = v1::decode_fact(&fact).unwrap().fact.transition() {
+        let fact = v1::decode_fact(v2::decode_pack(&pack).unwrap()[0].unwrap()).unwrap().fact;
+        if let Some(transition) = fact.transition() {
             let identity = FactKey::of_transition(tenant, &transition.id).bytes().to_vec();
             batch.put(Table::Identity, identity, v1::encode_number(place.sequence));
         }
-        batch.put(Table::Log, row, fact);
+        batch.put(Table::Log, row, v1::encode_fact(tenant, &Fact { provenance: None, ..fact }));
     }
     for (key, state) in refs {
         batch.put(Table::Ref, layout::produced_ref(&prefix, &key), v1::encode_ref(&key, &state));

@@ -26,6 +26,8 @@ enum Operation {
         id: u8,
         variant: u8,
         refs: BTreeMap<u8, Option<u64>>,
+        /// How many milliseconds ago it happened.
+        age: Option<u64>,
     },
     Retire {
         node: usize,
@@ -61,8 +63,8 @@ fn steps() -> impl Strategy<Value = Vec<Operation>> {
     let refs = proptest::collection::btree_map(0..6_u8, proptest::option::of(1..3_u64), 0..3);
     let (node, artifact) = (0..NODES, 0..ARTIFACTS);
     let step = prop_oneof![
-        12 => (node.clone(), artifact.clone(), 0..12_u8, 0..2_u8, refs)
-            .prop_map(|(node, artifact, id, variant, refs)| Operation::Post { node, artifact, id, variant, refs }),
+        12 => (node.clone(), artifact.clone(), 0..12_u8, 0..2_u8, refs, proptest::option::of(0..30_u64))
+            .prop_map(|(node, artifact, id, variant, refs, age)| Operation::Post { node, artifact, id, variant, refs, age }),
         2 => (node.clone(), artifact).prop_map(|(node, artifact)| Operation::Retire { node, artifact }),
         5 => (node.clone(), node.clone()).prop_map(|(node, peer)| Operation::Pull { node, peer }),
         1 => (node.clone(), node.clone()).prop_map(|(node, peer)| Operation::Again { node, peer }),
@@ -100,8 +102,10 @@ impl Cluster {
             store.now.fetch_add(1_000_000, Ordering::SeqCst);
         }
         match step {
-            Operation::Post { node, artifact, id, variant, refs } => {
-                let posted = draft(&format!("a-{artifact}"), &format!("{artifact}-{id}"), &format!("s-{variant}"));
+            Operation::Post { node, artifact, id, variant, refs, age } => {
+                let mut posted = draft(&format!("a-{artifact}"), &format!("{artifact}-{id}"), &format!("s-{variant}"));
+                let now = self.stores[*node].moment().get();
+                posted.occurred_at = age.map(|age| UnixNanos::new(now - age * 1_000_000).to_text());
                 let outcome = self.stores[*node].post(with_refs(posted, drafts(refs))).await;
                 assert!(matches!(outcome, Ok(_) | Err(WriteError::Refused(_))), "{outcome:?}");
             }
@@ -311,28 +315,42 @@ async fn a_transition_id_used_on_two_artifacts_belongs_to_the_earlier() {
 /// What one delivery brings: an artifact for each id, so that what is joined is of one artifact; or its tombstone.
 #[derive(Debug, Clone)]
 enum Arrival {
-    Transition { id: u8, variant: u8, refs: BTreeMap<u8, Option<u64>> },
-    Tombstone { artifact: u8 },
+    /// It has no status if it can be a callback, and `variant` is 0.
+    Transition {
+        id: u8,
+        variant: u8,
+        refs: BTreeMap<u8, Option<u64>>,
+        age: Option<u64>,
+    },
+    Tombstone {
+        artifact: u8,
+    },
 }
 
 fn arrivals() -> impl Strategy<Value = Vec<Vec<Arrival>>> {
     let refs = proptest::collection::btree_map(0..6_u8, proptest::option::of(1..3_u64), 0..3);
     let arrival = prop_oneof![
-        8 => (0..8_u8, 0..2_u8, refs).prop_map(|(id, variant, refs)| Arrival::Transition { id, variant, refs }),
+        8 => (0..24_u8, 0..2_u8, refs, proptest::option::of(1..60_u64))
+            .prop_map(|(id, variant, refs, age)| Arrival::Transition { id, variant, refs, age }),
+        // The same transition again, with another time, and resolved further or less far.
+        8 => (24..32_u8, proptest::option::of(1..3_u64), proptest::option::of(1..60_u64))
+            .prop_map(|(id, number, age)| Arrival::Transition { id, variant: 1, refs: [(id % 6, number)].into(), age }),
         1 => (0..ARTIFACTS).prop_map(|artifact| Arrival::Tombstone { artifact }),
     ];
     proptest::collection::vec(proptest::collection::vec(arrival, 1..20), 1..5)
 }
 
 fn fact_of(arrival: &Arrival, stamp: Timestamp) -> Fact {
-    let body = match arrival {
-        Arrival::Tombstone { artifact: at } => Body::Tombstone(artifact(&format!("a-{at}"))),
-        Arrival::Transition { id, variant, refs } => {
-            let (artifact, status) = (format!("a-{}", id % ARTIFACTS), format!("s-{variant}"));
-            Body::Transition(Transition::parse(artifact, format!("t-{id}"), status, drafts(refs)).unwrap())
+    match arrival {
+        Arrival::Tombstone { artifact: at } => Fact::new(Body::Tombstone(artifact(&format!("a-{at}"))), stamp),
+        Arrival::Transition { id, variant, refs, age } => {
+            let is_callback = *variant == 0 && !refs.is_empty() && refs.values().all(Option::is_some);
+            let (artifact, status) = (format!("a-{}", id % ARTIFACTS), (!is_callback).then(|| format!("s-{variant}")));
+            let transition = Transition::parse_any(artifact, format!("t-{id}"), status, drafts(refs)).unwrap();
+            let occurred_at = age.map(|age| UnixNanos::new(stamp.time.get() - age));
+            Fact { occurred_at, ..Fact::new(Body::Transition(transition), stamp) }
         }
-    };
-    Fact::new(body, stamp)
+    }
 }
 
 /// What is kept of facts: one a transition id, joined, and the greatest tombstone of each artifact.

@@ -98,7 +98,7 @@ async fn a_token_from_the_future_is_refused_and_moves_no_clock() {
     let future = "2026-04-22T18:04:11.500000001+00:00/00c0ffee00c0ffee/9f86d081884c7d65";
     let from_the_future = Draft { committed_version: Some(future.into()), ..draft("spec", "t-1", "draft") };
     let refused = store.post(from_the_future).await;
-    assert!(matches!(refused, Err(WriteError::FromTheFuture(_))), "{refused:?}");
+    assert!(matches!(refused, Err(WriteError::AheadOfClock { field: "committed_version", .. })), "{refused:?}");
     let accepted = store.accept(draft("spec", "t-1", "draft")).await;
     assert_eq!(accepted.token.stamp.time.get(), START);
 }

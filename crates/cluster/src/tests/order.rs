@@ -1,0 +1,53 @@
+//! Times of writers, callbacks and authors, between nodes.
+
+use plimsoll_domain::id::TransitionId;
+use plimsoll_domain::projection::{Fact, FactKey};
+use plimsoll_wire::peer::HAS_PLACES;
+
+use super::*;
+
+fn key_of(id: &str) -> FactKey {
+    FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap())
+}
+
+fn fact(member: &Member, id: &str) -> Fact {
+    member.projections.facts_by_key(&[key_of(id)]).unwrap().remove(0).unwrap().fact
+}
+
+fn produced(number: Option<u64>) -> Vec<RefDraft> {
+    let resolution = number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into()));
+    vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_with_an_earlier_release_can_join_and_gets_facts_without_authors() {
+    let net = Net::default();
+    let new = net.start(Spec::new(1, "eu")).await;
+    new.post("spec", "before").await;
+    let versions = Versions { newest: HAS_PLACES - 1, ..SPOKEN };
+    let members = [new, net.start(Spec { versions, ..Spec::new(2, "us") }).await];
+    converged(&members, 1).await;
+    assert_eq!(members.each_ref().map(|member| fact(member, "before").author().is_some()), [true, false]);
+    let [new, old] = members;
+    old.stop().await;
+    assert!(new.cluster.has_earlier_release(), "it is a member while it is down");
+    new.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_has_a_transition_without_its_callback_is_no_copy_of_the_callback() {
+    let net = Net::default();
+    let members = net.start_all(&["eu", "us"]).await;
+    members[0].try_post_with("spec", "t-1", produced(None)).await.unwrap();
+    converged(&members, 1).await;
+    let copies =
+        async || members[0].cluster.replicated_facts(&[key_of("t-1")], 2, Duration::from_millis(300)).await.unwrap();
+    assert_eq!(copies().await, [2]);
+    // The other refuses the callback for now, as its stamp is from the future.
+    members[0].ahead(20_000);
+    members[0].try_post_with("spec", "t-1", produced(Some(7))).await.unwrap();
+    assert_eq!(copies().await, [1]);
+    for member in members {
+        member.stop().await;
+    }
+}

@@ -1,0 +1,166 @@
+//! Times of writers, callbacks and authors.
+
+use plimsoll_domain::projection::Fact;
+use plimsoll_wire::record::v1;
+
+use super::hooked::Hooked;
+use super::*;
+use crate::engine::Table;
+use crate::format::{CURRENT, OLDEST};
+use crate::projection::{Series, layout};
+
+/// The same draft, as having happened `nanos` after 1970.
+pub(super) fn at(nanos: u64, draft: Draft) -> Draft {
+    Draft { occurred_at: Some(UnixNanos::new(nanos).to_text()), ..draft }
+}
+
+fn callback(id: &str, refs: Vec<RefDraft>) -> Draft {
+    Draft { status: None, ..with_refs(draft("spec", id, ""), refs) }
+}
+
+impl Fixture {
+    async fn post_all(&self, drafts: impl Iterator<Item = Draft>) {
+        let drafts: Vec<Draft> = drafts.collect();
+        for group in drafts.chunks(1_000) {
+            let posts = group.iter().cloned().map(post).collect();
+            let sent = self.projections.enqueue(&self.tenant, posts, &Series::default()).await.unwrap();
+            assert!(sent.outcomes().await.iter().all(Result::is_ok));
+        }
+    }
+
+    /// Posts as a node does while a member has an earlier release.
+    async fn post_before_the_upgrade(&self, draft: Draft) -> Outcome {
+        self.projections.submit(&self.tenant, Post { author: None, ..post(draft) }).await
+    }
+
+    fn stored_format(&self) -> u64 {
+        layout::read_meta(&*self.projections.engine, layout::FORMAT, v1::decode_number).unwrap()
+    }
+
+    async fn status(&self) -> Option<String> {
+        let whole = self.projections.projection(&self.tenant, &artifact("spec")).await.unwrap();
+        whole.map(|whole| whole.winner.status.into())
+    }
+}
+
+#[tokio::test]
+async fn a_replay_with_times_reads_a_few_rows_for_each_transition() {
+    const TRANSITIONS: u64 = 2_000;
+    let transition = |number: u64| {
+        let key = number.to_string();
+        with_refs(draft("spec", &format!("t-{number}"), &format!("s-{number}")), vec![pending(&key), resolved(&key, 7)])
+    };
+    // Times before the retirement hide the transitions, and take their refs away.
+    for (times_from, status) in [(START + 10, Some(format!("s-{}", TRANSITIONS - 1))), (0, None)] {
+        for is_backwards in [false, true] {
+            let reads = Arc::new(AtomicU64::new(0));
+            let count = Arc::clone(&reads);
+            let on_read = move || {
+                count.fetch_add(1, Ordering::SeqCst);
+                Ok(())
+            };
+            let store = Fixture::on(Arc::new(Hooked { on_read: Box::new(on_read), ..Hooked::default() }));
+            store.accept(draft("spec", "before", "new")).await;
+            store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+            store.pass(1);
+            store.post_all((0..TRANSITIONS).rev().map(transition)).await;
+            reads.store(0, Ordering::SeqCst);
+            let numbers = (0..TRANSITIONS).map(|number| if is_backwards { TRANSITIONS - 1 - number } else { number });
+            store.post_all(numbers.map(|number| at(times_from + number, transition(number)))).await;
+            let reads = reads.load(Ordering::SeqCst);
+            assert!(reads < 10 * TRANSITIONS, "{reads} reads for {TRANSITIONS} transitions");
+            assert_eq!(store.status().await, status);
+        }
+    }
+}
+
+#[tokio::test]
+async fn before_the_upgrade_only_what_earlier_releases_merge_alike_is_stored() {
+    let store = Fixture::memory();
+    let opening = || with_refs(draft("spec", "t-1", "in_review"), vec![pending("k")]);
+    store.post_before_the_upgrade(opening()).await.unwrap();
+    for refused in [
+        at(5, draft("spec", "t-2", "approved")),
+        at(5, opening()),
+        callback("c-1", vec![resolved("k", 7)]),
+        with_refs(opening(), vec![resolved("k", 7)]),
+    ] {
+        let outcome = store.post_before_the_upgrade(refused.clone()).await;
+        assert!(matches!(outcome, Err(WriteError::UpgradeNeeded { .. })), "{refused:?}: {outcome:?}");
+    }
+    assert!(store.post_before_the_upgrade(opening()).await.unwrap().repeated);
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, None).await.unwrap();
+    let start = Position { sequence: 0, ..store.projections.position() };
+    let schemas: Vec<u8> = store.facts(start).await.unwrap().facts.iter().map(|(_, record)| record[1]).collect();
+    let head = store.projections.engine.get(Table::Head, &layout::head(&store.tenant, &artifact("spec")));
+    assert_eq!((schemas, head.unwrap().unwrap()[1], store.stored_format()), (vec![1, 1], 2, OLDEST));
+}
+
+#[tokio::test]
+async fn the_first_fact_with_an_author_raises_the_format_also_at_a_peer() {
+    let (engine, store) = (Memory::new(), Fixture::memory());
+    let peer = Fixture::named(Arc::new(engine.clone()), 8, |_| {});
+    store.accept(draft("spec", "t-1", "new")).await;
+    let page = store.facts(Position { sequence: 0, ..store.projections.position() }).await.unwrap();
+    assert_eq!(peer.stored_format(), OLDEST);
+    peer.projections.absorb(vec![v1::decode_fact(&page.facts[0].1).unwrap()]).await.unwrap().remove(0).unwrap();
+    peer.close();
+    assert_eq!([store.stored_format(), Fixture::on(Arc::new(engine)).projections.format().number()], [CURRENT; 2]);
+}
+
+#[tokio::test]
+async fn a_replay_with_times_leaves_a_purged_artifact_retired() {
+    let store = Fixture::memory();
+    let first = || at(START - 5, draft("spec", "t-1", "new"));
+    store.accept(first()).await;
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+    store.pass(1);
+    store.projections.purge(store.moment()).await.unwrap();
+    let id = artifact("spec");
+    let (tombstone, page) = store.projections.retired_history(&store.tenant, &id, None, 9).await.unwrap().unwrap();
+    assert_eq!((tombstone.author(), page.items.len()), (author().as_ref(), 0));
+    let replayed = store.accept(first()).await;
+    assert!(!replayed.repeated && replayed.superseded);
+    assert_eq!(store.status().await, None);
+}
+
+/// The callback was accepted at a node that had not heard of the retirement.
+#[tokio::test]
+async fn a_callback_of_a_peer_does_not_bring_back_a_retired_artifact() {
+    let (store, peer) = (Fixture::memory(), Fixture::named(Arc::new(Memory::new()), 8, |_| {}));
+    let opening = || with_refs(draft("spec", "t-1", "in_review"), vec![pending("k")]);
+    store.accept(opening()).await;
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+    peer.accept(at(START - 1, opening())).await;
+    store.pass(1);
+    peer.pass(1);
+    peer.accept(callback("c-1", vec![resolved("k", 7)])).await;
+    let page = peer.facts(Position { sequence: 0, ..peer.projections.position() }).await.unwrap();
+    store
+        .projections
+        .absorb(page.facts.iter().map(|(_, fact)| v1::decode_fact(fact).unwrap()).collect())
+        .await
+        .unwrap();
+    assert_eq!(store.status().await, None);
+    let another = store.post(callback("c-2", vec![resolved("k", 7)])).await;
+    assert!(matches!(another, Err(WriteError::Refused(Refusal::UnknownPendingRef { .. }))), "{another:?}");
+    let told = store.projections.visible_facts(&store.tenant, &artifact("spec"), 9, |_| true).await.unwrap();
+    assert_eq!(told, Vec::<Fact>::new(), "read repair would take the ref for known");
+}
+
+/// The largest value of sled is not much larger than the largest transition.
+#[tokio::test]
+async fn callbacks_under_one_id_cannot_make_a_transition_too_large() {
+    let store = Fixture::memory();
+    let refs = |resolved_keys: std::ops::Range<u8>| {
+        let long = |key: u8| RefDraft {
+            resolution: resolved_keys.contains(&key).then(|| (7, "u".repeat(2_000), "2026-04-22T18:04:11Z".into())),
+            ..pending(&key.to_string())
+        };
+        with_refs(draft("spec", "t-1", "in_review"), (0..100).map(long).collect())
+    };
+    store.accept(refs(0..0)).await;
+    store.accept(refs(0..50)).await;
+    let outcome = store.post(refs(50..100)).await;
+    assert!(matches!(outcome, Err(WriteError::Refused(Refusal::TransitionConflict))), "{outcome:?}");
+}
