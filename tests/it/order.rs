@@ -134,6 +134,25 @@ fn a_time_ahead_of_the_clock_stores_nothing_and_moves_no_clock() {
 }
 
 #[test]
+fn a_line_that_has_to_wait_does_not_get_its_callback_refused_for_good() {
+    let (node, _data) = node();
+    let opening = with(transition("spec", "t-1", "in_review", &[pending("k")]), "occurred_at", in_seconds(55));
+    let other = transition("other", "t-2", "draft", &[]);
+    let answer = node.post_batch(&format!("{opening}\n{}\n{other}\n", callback("c-1", &[resolved("k", 7)])));
+    let statuses = answer.text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["status"].clone());
+    assert_eq!(statuses.collect::<Vec<_>>(), [503, 503, 201]);
+}
+
+#[test]
+fn a_late_post_does_not_move_its_artifact_up_in_the_activity() {
+    let (node, _data) = node();
+    for body in [on_day(2, "approved"), transition("fresh", "t-1", "draft", &[]), on_day(1, "draft")] {
+        node.post(&body);
+    }
+    assert_eq!(node.get("/activity?limit=1").json()["items"][0]["name"], "fresh");
+}
+
+#[test]
 fn a_callback_resolves_refs_and_leaves_the_status() {
     let (node, _data) = node();
     let opening = transition("spec", "t-1", "in_review", &[pending("a"), pending("b"), pending("c")]);
@@ -204,6 +223,8 @@ fn neither_a_replay_nor_a_callback_brings_back_a_retired_artifact() {
 
     assert_eq!(outcome(&node.post(&transition("spec", "back", "draft", &[pending("k")]))), (201, false));
     assert_eq!(node.post(&same_id).status, 409, "its transition is still hidden, so it would resolve nothing");
+    let too_early = with(callback("c-2", &[resolved("k", 7)]), "occurred_at", "2026-04-02T00:00:00Z");
+    assert_eq!(refusal(&node.post(&too_early)), (409, "unknown-pending-ref".into()));
 }
 
 #[test]

@@ -106,6 +106,9 @@ pub enum WriteError {
     /// An earlier transition of the artifact was refused, and its series keeps their order. Nothing was stored.
     #[error("an earlier transition of its artifact was refused, and would come after this one when it is sent again")]
     HeldBack,
+    /// A ref is unknown, and an earlier transition of the series may open it once it is accepted. Nothing was stored.
+    #[error("the ref is unknown, but an earlier line of its artifact may open it: send both again")]
+    AfterPostponed,
     /// The queue of writes is full. Nothing was stored; try again after the time given.
     #[error("the queue of writes is full")]
     Overloaded {

@@ -1,11 +1,11 @@
 //! The fold: from a set of facts to the state of an artifact, at once or one fact at a time.
 
 use super::fact::{Body, Fact, Joined};
-use super::mentions::{Count, Mentions};
+use super::mentions::Mentions;
 use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
 use super::token::Token;
-use super::transition::Transition;
+use super::transition::{ProducedRef, Transition};
 use crate::digester::Digester;
 use crate::id::{ArtifactId, Status, TransitionId};
 use crate::planted::{self, Bug};
@@ -156,7 +156,8 @@ impl Projection {
         self.observe_stamps(&fact);
         let is_retry = known.is_some_and(|known| known.place() == fact.place() && known.body == fact.body);
         if fact.transition().is_none() {
-            disputes = self.refold((rows, mentions), None, history)?;
+            *mentions = Mentions::default();
+            disputes = self.refold(rows, history)?;
         } else if !is_retry {
             if let Some(known) = known {
                 self.withdraw((rows, mentions), known, Some(&fact), history)?;
@@ -192,44 +193,33 @@ impl Projection {
             self.winner = earlier.find_map(|fact| fact.map(|fact| Winner::of(&fact)).transpose()).transpose()?;
         }
         let successor = successor.filter(|successor| !self.hides(successor.place()));
-        for produced in transition.ref_states() {
+        let may_change = |produced: &&ProducedRef| {
             let key = &produced.key;
             let decides = matches!(rows.get(key), Some(RefState::Resolved { stamp, .. }) if *stamp == known.first);
             let kept = successor.and_then(|successor| Some((successor.first, successor.transition()?.state_of(key)?)));
-            if kept.is_some_and(|kept| !decides || kept == (known.first, produced)) {
-                continue;
-            }
+            kept.is_none_or(|kept| decides && kept != (known.first, *produced))
+        };
+        let changing: Vec<&ProducedRef> = transition.ref_states().filter(may_change).collect();
+        if !changing.is_empty() {
             mentions.load(|| history.between(self.floor(), None))?;
-            match mentions.of(key) {
-                Count { all: 1, .. } => rows.remove(&mut self.refs, key),
-                Count { resolved: 1, .. } if decides => {
-                    rows.remove(&mut self.refs, key);
-                    rows.merge(&mut self.refs, key, RefState::Pending);
-                }
-                // Only the other resolutions can tell which of them is next.
-                _ if decides => return self.refold((rows, mentions), Some(known), history).map(drop),
-                _ => {}
-            }
         }
         mentions.remove(known);
+        for ProducedRef { key, .. } in changing {
+            rows.remove(&mut self.refs, key);
+            if let Some(state) = mentions.state_of(key) {
+                rows.merge(&mut self.refs, key, state);
+            }
+        }
         Ok(())
     }
 
-    /// Folds the visible history again, without `left_out`.
-    fn refold<H: History>(
-        &mut self,
-        (rows, mentions): (&mut RefRows, &mut Mentions),
-        left_out: Option<&Fact>,
-        history: &H,
-    ) -> Result<Vec<RefKey>, H::Error> {
-        (self.winner, self.refs, *mentions) = (None, RefsDigest::default(), Mentions::default());
+    /// Folds the visible history again.
+    fn refold<H: History>(&mut self, rows: &mut RefRows, history: &H) -> Result<Vec<RefKey>, H::Error> {
+        (self.winner, self.refs) = (None, RefsDigest::default());
         rows.replace();
         let mut disputes = Vec::new();
         for fact in history.between(self.floor(), None) {
-            let fact = fact?;
-            if left_out.is_none_or(|left_out| left_out.first != fact.first) {
-                disputes.append(&mut self.apply(rows, &fact));
-            }
+            disputes.append(&mut self.apply(rows, &fact?));
         }
         Ok(disputes)
     }

@@ -64,8 +64,8 @@ pub enum Refusal {
     /// No pending ref with this key is known to this node.
     #[error("no transition opened {:?} in {:?} as pending", key.idempotency_key, key.target_repo)]
     UnknownPendingRef { key: RefKey },
-    /// The ref is to be resolved in a transition that a tombstone hides. No other member can know better.
-    #[error("the transition that opened {:?} in {:?} is hidden by a retirement", key.idempotency_key, key.target_repo)]
+    /// A tombstone hides the callback, by its own time or by the transition whose id it has. No other member can know better.
+    #[error("the callback for {:?} in {:?} belongs to the time before the artifact was retired", key.idempotency_key, key.target_repo)]
     HiddenRef { key: RefKey },
     /// The ref is resolved to something else.
     #[error("{:?} in {:?} is resolved to number {} at {}", key.idempotency_key, key.target_repo, standing.number, standing.url)]
@@ -102,6 +102,11 @@ pub fn judge(
         if projection.hides(known.place()) {
             return Err(Refusal::HiddenRef { key: (*key).clone() });
         }
+    }
+    let is_before_retirement =
+        occurred_at.zip(projection.tombstone).is_some_and(|(time, tombstone)| time < tombstone.time);
+    if let Some((key, _)) = resolved.first().filter(|_| is_before_retirement && transition.status.is_none()) {
+        return Err(Refusal::HiddenRef { key: (*key).clone() });
     }
     if !expectation.holds(projection, &transition.artifact) {
         let token = projection.token(&transition.artifact).filter(|_| projection.is_visible());

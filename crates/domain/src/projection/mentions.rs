@@ -1,22 +1,25 @@
-//! Counts how many visible transitions name each ref of an artifact.
+//! An index of what the visible transitions of an artifact say about each ref.
 //!
 //! The row of a ref has only the winning state. If a transition stops counting for a ref, the other transitions decide what is left of it.
-//! Reading them for each such transition would make a replay quadratic, so they are counted once, when the first one needs it.
+//! Reading them for each such transition would make a replay quadratic, so they are read once, when the first one needs it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::fact::Fact;
-use super::produced_refs::RefKey;
+use super::produced_refs::{RefKey, RefState, Resolution};
+use crate::timestamp::Timestamp;
 
-/// The counts for one artifact, once they are needed. They are valid for as long as every merge into the artifact is given them.
+/// The index of one artifact, once it is needed. It is valid for as long as every merge into the artifact is given it.
 #[derive(Debug, Clone, Default)]
-pub struct Mentions(Option<BTreeMap<RefKey, Count>>);
+pub struct Mentions(Option<BTreeMap<RefKey, OfRef>>);
 
-/// How many transitions name a ref.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Count {
-    pub(super) all: usize,
-    pub(super) resolved: usize,
+#[derive(Debug, Clone, Default)]
+struct OfRef {
+    /// How many transitions have the ref only as pending.
+    pending: usize,
+    /// By the effective stamp of their transitions. An emitter may repeat one resolution in each, so equal ones share their text.
+    resolutions: BTreeMap<Timestamp, Arc<Resolution>>,
 }
 
 impl Mentions {
@@ -24,41 +27,50 @@ impl Mentions {
         self.0.is_some()
     }
 
-    /// Counts `facts`, unless the counts are there.
+    /// Indexes `facts`, unless the index is there.
     pub(super) fn load<Error, Facts: Iterator<Item = Result<Fact, Error>>>(
         &mut self,
         facts: impl FnOnce() -> Facts,
     ) -> Result<(), Error> {
         if self.0.is_none() {
-            let mut counted = Self(Some(BTreeMap::new()));
+            let mut loaded = Self(Some(BTreeMap::new()));
             for fact in facts() {
-                counted.add(&fact?);
+                loaded.add(&fact?);
             }
-            *self = counted;
+            *self = loaded;
         }
         Ok(())
     }
 
-    /// The count of a ref, after [`Mentions::load`].
-    pub(super) fn of(&self, key: &RefKey) -> Count {
-        self.0.as_ref().expect("the counts are loaded").get(key).copied().unwrap_or_default()
+    /// The state that the indexed transitions give a ref: rule 3. `None` if none names it.
+    pub(super) fn state_of(&self, key: &RefKey) -> Option<RefState> {
+        let of_ref = self.0.as_ref().expect("the index is loaded").get(key)?;
+        match of_ref.resolutions.last_key_value() {
+            Some((stamp, resolution)) => Some(RefState::Resolved { resolution: (**resolution).clone(), stamp: *stamp }),
+            None => (of_ref.pending > 0).then_some(RefState::Pending),
+        }
     }
 
     pub(super) fn add(&mut self, fact: &Fact) {
-        self.change(fact, |count| count + 1);
+        let Some((refs, transition)) = self.0.as_mut().zip(fact.transition()) else { return };
+        for produced in transition.ref_states() {
+            let OfRef { pending, resolutions } = refs.entry(produced.key.clone()).or_default();
+            let Some(resolution) = &produced.resolution else {
+                *pending += 1;
+                continue;
+            };
+            let equal = resolutions.values().next_back().filter(|last| ***last == *resolution).cloned();
+            resolutions.insert(fact.first, equal.unwrap_or_else(|| Arc::new(resolution.clone())));
+        }
     }
 
     pub(super) fn remove(&mut self, fact: &Fact) {
-        self.change(fact, |count| count - 1);
-    }
-
-    fn change(&mut self, fact: &Fact, step: fn(usize) -> usize) {
-        let Some((counts, transition)) = self.0.as_mut().zip(fact.transition()) else { return };
+        let Some((refs, transition)) = self.0.as_mut().zip(fact.transition()) else { return };
         for produced in transition.ref_states() {
-            let count = counts.entry(produced.key.clone()).or_default();
-            count.all = step(count.all);
-            if produced.resolution.is_some() {
-                count.resolved = step(count.resolved);
+            let Some(OfRef { pending, resolutions }) = refs.get_mut(&produced.key) else { continue };
+            match produced.resolution {
+                None => *pending = pending.saturating_sub(1),
+                Some(_) => drop(resolutions.remove(&fact.first)),
             }
         }
     }

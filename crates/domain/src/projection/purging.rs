@@ -67,6 +67,8 @@ mod laws {
         Post {
             node: usize,
             id: u8,
+            /// How long ago it happened. The times of one transition need not agree.
+            age: Option<u64>,
         },
         Retire {
             node: usize,
@@ -88,7 +90,7 @@ mod laws {
     fn steps() -> impl Strategy<Value = Vec<ReplicaOperation>> {
         let node = || 0..NODES;
         let step = prop_oneof![
-            6 => (node(), 0..20_u8).prop_map(|(node, id)| ReplicaOperation::Post { node, id }),
+            6 => (node(), 0..20_u8, prop::option::of(1..100_u64)).prop_map(|(node, id, age)| ReplicaOperation::Post { node, id, age }),
             2 => node().prop_map(|node| ReplicaOperation::Retire { node }),
             6 => (node(), node(), prop::collection::vec(any::<Index>(), 1..12))
                 .prop_map(|(from, to, picks)| ReplicaOperation::Tell { from, to, picks }),
@@ -148,7 +150,7 @@ mod laws {
         told: [[u64; NODES]; NODES],
         /// Until when a client may retry a transition: for the retention after its artifact was retired, if that does not come back.
         retried_until: BTreeMap<u8, u64>,
-        /// Whether a node may be cut off for longer than the retention, and clients retry whenever they like.
+        /// Whether a node may be cut off for longer than the retention, and clients retry whenever they like, with any time.
         is_unbounded: bool,
     }
 
@@ -170,7 +172,7 @@ mod laws {
         fn take(&mut self, step: &ReplicaOperation) {
             self.pass(1);
             match step {
-                ReplicaOperation::Post { node, id } => self.post(*node, *id),
+                ReplicaOperation::Post { node, id, age } => self.post(*node, *id, age.filter(|_| self.is_unbounded)),
                 ReplicaOperation::Retire { node } => self.retire(*node),
                 ReplicaOperation::Tell { from, to, picks } => {
                     let keys: Vec<FactKey> = self.purging[*from].facts.keys().copied().collect();
@@ -202,7 +204,7 @@ mod laws {
             self.now += time;
         }
 
-        fn post(&mut self, node: usize, id: u8) {
+        fn post(&mut self, node: usize, id: u8, age: Option<u64>) {
             if !self.is_unbounded && self.retried_until.get(&id).is_some_and(|until| self.now > *until) {
                 return;
             }
@@ -213,9 +215,10 @@ mod laws {
                 self.retried_until.insert(id, u64::MAX);
             }
             let transition = Transition::parse("spec".into(), format!("t-{id}"), format!("s-{id}"), Vec::new());
-            let fact = Fact::new(Body::Transition(transition.unwrap()), self.stamp(node));
+            let occurred_at = age.map(|age| UnixNanos::new(self.now.saturating_sub(age)));
+            let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.unwrap()), self.stamp(node)) };
             for replicas in [&mut self.purging, &mut self.keeping] {
-                if !replicas[node].facts.contains_key(&key_of(&fact)) {
+                if replicas[node].facts.get(&key_of(&fact)).is_none_or(|known| fact.place() < known.place()) {
                     replicas[node].take(&fact);
                 }
             }
@@ -287,11 +290,12 @@ mod laws {
         let (first, other) = (0, 1);
         let cut = [
             ReplicaOperation::Pass { time: RETENTION - 3 },
-            ReplicaOperation::Post { node: other, id: 1 },
+            ReplicaOperation::Post { node: other, id: 1, age: None },
             ReplicaOperation::Pass { time: RETENTION / 2 },
         ];
-        for step in
-            [ReplicaOperation::Post { node: first, id: 1 }, ReplicaOperation::Retire { node: first }].iter().chain(&cut)
+        for step in [ReplicaOperation::Post { node: first, id: 1, age: None }, ReplicaOperation::Retire { node: first }]
+            .iter()
+            .chain(&cut)
         {
             world.take(step);
         }

@@ -87,8 +87,10 @@ impl From<WriteError> for ApiError {
             }
             WriteError::AheadOfClock { field, .. } => Self::new(Kind::InvalidField, detail).in_field(field),
             WriteError::UpgradeNeeded { .. } => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
-            // A fact of a peer, which read repair has fetched.
-            WriteError::FromTheFuture(_) => Self::new(Kind::UnverifiableRef, detail).retry_after(STORE_RETRY),
+            // Only read repair brings a client's request a peer's fact from the future.
+            WriteError::FromTheFuture(_) | WriteError::AfterPostponed => {
+                Self::new(Kind::UnverifiableRef, detail).retry_after(STORE_RETRY)
+            }
             WriteError::NotProjected => Self::not_projected(),
             WriteError::QuotaExceeded { .. } => Self::new(Kind::QuotaExceeded, detail),
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),

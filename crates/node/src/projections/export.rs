@@ -240,9 +240,10 @@ impl<'a> Files<'a> {
 
 #[cfg(test)]
 mod tests {
-    use plimsoll_domain::projection::{Body, Fact, Transition};
+    use plimsoll_domain::projection::{Body, Fact, RefDraft, Submission, Transition};
     use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
     use plimsoll_store::engine::memory::Memory;
+    use plimsoll_wire::http::v1::ProducedRef;
 
     use super::*;
 
@@ -286,6 +287,27 @@ mod tests {
             matches!(write(&projections, folder.path()).await, Err(ExportError::Write { .. })),
             "nothing is overwritten"
         );
+    }
+
+    /// The callback was accepted in a region that had not heard of the retirement.
+    #[test]
+    fn a_callback_whose_ref_was_opened_before_a_retirement_can_be_imported() {
+        let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
+        let refs = vec![RefDraft { target_repo: "r".into(), idempotency_key: "k".into(), resolution }];
+        let callback = Transition::parse_any("a".into(), "callback".into(), None, refs).unwrap();
+        let facts = [
+            stored(Body::Tombstone(ArtifactId::parse("a").unwrap()), 10),
+            stored(Body::Transition(callback), 20),
+            transition("a", "back", 30),
+        ];
+        let mut artifact = Artifact::default();
+        facts.iter().for_each(|stored| artifact.observe(&stored.fact));
+        let lines: Vec<_> = facts.iter().flat_map(|stored| artifact.lines(&stored.fact)).collect();
+        let [opening, callback, back] = &lines[..] else { panic!("{lines:?}") };
+        assert!(matches!(opening.produced_refs[..], [ProducedRef::Pending { .. }]));
+        assert_eq!(opening.occurred_at, Some(UnixNanos::new(10).to_text()), "it must not win");
+        assert_eq!((&callback.status, back.transition_id.as_str()), (&None, "back"));
+        assert!(lines.into_iter().all(|line| Submission::parse(line.into()).is_ok()));
     }
 
     #[tokio::test]

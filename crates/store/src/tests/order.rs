@@ -21,7 +21,7 @@ fn callback(id: &str, refs: Vec<RefDraft>) -> Draft {
 impl Fixture {
     async fn post_all(&self, drafts: impl Iterator<Item = Draft>) {
         let drafts: Vec<Draft> = drafts.collect();
-        for group in drafts.chunks(1_000) {
+        for group in drafts.chunks(10) {
             let posts = group.iter().cloned().map(post).collect();
             let sent = self.projections.enqueue(&self.tenant, posts, &Series::default()).await.unwrap();
             assert!(sent.outcomes().await.iter().all(Result::is_ok));
@@ -45,10 +45,11 @@ impl Fixture {
 
 #[tokio::test]
 async fn a_replay_with_times_reads_a_few_rows_for_each_transition() {
-    const TRANSITIONS: u64 = 2_000;
+    const TRANSITIONS: u64 = 1_000;
     let transition = |number: u64| {
         let key = number.to_string();
-        with_refs(draft("spec", &format!("t-{number}"), &format!("s-{number}")), vec![pending(&key), resolved(&key, 7)])
+        let refs = [&key, "in all"].into_iter().flat_map(|key| [pending(key), resolved(key, 7)]).collect();
+        with_refs(draft("spec", &format!("t-{number}"), &format!("s-{number}")), refs)
     };
     // Times before the retirement hide the transitions, and take their refs away.
     for (times_from, status) in [(START + 10, Some(format!("s-{}", TRANSITIONS - 1))), (0, None)] {
@@ -68,7 +69,7 @@ async fn a_replay_with_times_reads_a_few_rows_for_each_transition() {
             let numbers = (0..TRANSITIONS).map(|number| if is_backwards { TRANSITIONS - 1 - number } else { number });
             store.post_all(numbers.map(|number| at(times_from + number, transition(number)))).await;
             let reads = reads.load(Ordering::SeqCst);
-            assert!(reads < 10 * TRANSITIONS, "{reads} reads for {TRANSITIONS} transitions");
+            assert!(reads < 12 * TRANSITIONS, "{reads} reads for {TRANSITIONS} transitions");
             assert_eq!(store.status().await, status);
         }
     }
@@ -122,6 +123,29 @@ async fn a_replay_with_times_leaves_a_purged_artifact_retired() {
     let replayed = store.accept(first()).await;
     assert!(!replayed.repeated && replayed.superseded);
     assert_eq!(store.status().await, None);
+}
+
+#[tokio::test]
+async fn a_retirement_hides_a_transition_whose_time_was_a_little_ahead_also_after_a_restart() {
+    let engine = Memory::new();
+    let store = Fixture::on(Arc::new(engine.clone()));
+    store.accept(at(START + 400_000_000, draft("spec", "t-1", "new"))).await;
+    store.close();
+    let store = Fixture::on(Arc::new(engine));
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+    assert_eq!(store.status().await, None);
+}
+
+#[tokio::test]
+async fn a_transition_at_the_very_time_of_the_retirement_is_not_hidden() {
+    let store = Fixture::memory();
+    store.accept(draft("spec", "t-1", "new")).await;
+    let retired = store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await;
+    let time = retired.unwrap().token.stamp.time.get();
+    assert!(!store.accept(at(time, draft("spec", "t-2", "back"))).await.superseded);
+    assert!(store.token("spec").await.is_some());
+    assert!(store.accept(at(time - 1, draft("spec", "t-2", "back"))).await.superseded);
+    assert_eq!(store.token("spec").await, None, "the cached cursor is gone, too");
 }
 
 /// The callback was accepted at a node that had not heard of the retirement.

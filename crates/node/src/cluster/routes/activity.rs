@@ -61,16 +61,17 @@ pub(super) async fn list_activity(
 }
 
 async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<Activity>, ApiError> {
-    let changed = app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| {
-        index.changed().values().rev().cloned().collect::<Vec<_>>()
-    });
+    let changed = app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.changed().clone());
     let members = app.cluster.as_ref().map(|cluster| cluster.members()).unwrap_or_default();
     let region_of = |node: NodeId| match members.iter().find(|status| status.member.node == node) {
         Some(status) => Some(status.member.region.to_string()),
         None => (node == app.projections.identity().node).then(|| app.region.to_string()),
     };
     let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
-    for artifact in changed.await?.into_iter().filter(|artifact| seen.insert(artifact.clone())) {
+    for (stamp, artifact) in changed.await?.into_iter().rev() {
+        if seen.contains(&artifact) {
+            continue;
+        }
         let history = app.projections.history(tenant, &artifact, None, 1).await?;
         let (kind, state, fact) = match history.and_then(|mut page| page.items.pop()) {
             Some(Past { fact, status }) => (ActivityKind::Artifact, status.to_string(), fact),
@@ -79,6 +80,11 @@ async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<
                 (ActivityKind::Retirement, ActivityState::Retired.to_string(), tombstone)
             }
         };
+        // A late post that changes no status does not move its artifact up.
+        if fact.first < stamp {
+            continue;
+        }
+        seen.insert(artifact.clone());
         items.push(Activity {
             kind: kind.to_string(),
             name: artifact.into(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{Fact, Place};
 use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 
@@ -10,8 +11,8 @@ use plimsoll_wire::http::v1::{NewTransition, ProducedRef};
 #[derive(Default)]
 pub(super) struct Artifact {
     tombstone: Option<Place>,
-    /// The greatest place of a transition with a status.
-    latest_status: Option<Place>,
+    /// The greatest place of a transition with a status, and that status.
+    latest: Option<(Place, Status)>,
     has_times: bool,
     /// The hashes of the refs in the lines so far. Their texts could take gigabytes for a whole store.
     opened: BTreeSet<u64>,
@@ -20,22 +21,25 @@ pub(super) struct Artifact {
 impl Artifact {
     /// Call it for all facts of the artifact, before the first line.
     pub(super) fn observe(&mut self, fact: &Fact) {
-        let place = Some(fact.place());
         match fact.transition() {
-            None => self.tombstone = self.tombstone.max(place),
-            Some(transition) if transition.status.is_some() => self.latest_status = self.latest_status.max(place),
-            Some(_) => {}
+            None => self.tombstone = self.tombstone.max(Some(fact.place())),
+            Some(transition) => self.latest = self.latest.take().max(Some(fact.place()).zip(transition.status.clone())),
         }
         self.has_times |= fact.occurred_at.is_some();
     }
 
     /// The lines for the next fact, in the order of stamps: none if no reader sees it.
     ///
-    /// An import refuses a resolved ref that no line has opened. That is so if a callback under the same id has resolved it. Such a
-    /// transition becomes two lines again: the original, and the callback.
+    /// An import refuses a resolved ref that no line has opened. If a callback under the same id has resolved it, the transition becomes two
+    /// lines again: the original, and the callback. If a retirement hides the transition that opened it, a line of its own opens it at the
+    /// time of that retirement.
     pub(super) fn lines(&mut self, fact: &Fact) -> Vec<NewTransition> {
-        let is_visible = Some(fact.place()).min(self.latest_status) > self.tombstone;
-        let Some(transition) = fact.transition().filter(|_| is_visible) else { return Vec::new() };
+        let Some((transition, (latest, status))) = fact.transition().zip(self.latest.as_ref()) else {
+            return Vec::new();
+        };
+        if Some(fact.place().min(*latest)) <= self.tombstone {
+            return Vec::new();
+        }
         let line = |refs| {
             let mut line = NewTransition::callback(transition.artifact.as_str(), transition.id.as_str(), refs);
             line.status = transition.status.as_ref().map(ToString::to_string);
@@ -48,7 +52,15 @@ impl Artifact {
             original.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref().filter(|_| !is_new)));
             whole.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref()));
         }
-        let original = (original != whole && transition.status.is_some()).then(|| line(original));
-        original.into_iter().chain([line(whole)]).collect()
+        if original == whole {
+            return vec![line(whole)];
+        }
+        let mut opening = line(original);
+        if transition.status.is_none() {
+            opening.transition_id = format!("opens-refs-for-{}", fact.first);
+            opening.status = Some(status.to_string());
+            opening.occurred_at = Some(self.tombstone.map(Place::time).unwrap_or_default().to_text());
+        }
+        vec![opening, line(whole)]
     }
 }

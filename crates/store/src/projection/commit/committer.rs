@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
@@ -35,6 +36,10 @@ use crate::projection::layout;
 use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
 use crate::projection::shared::{Changed, Shared};
 
+/// The indexes of refs outlast their group, so that a replay by single posts builds each one once: for so many artifacts, and so long.
+const MENTIONS_MAX: usize = 16;
+const MENTIONS_TIME_MAX: Duration = Duration::from_secs(60);
+
 /// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
 const FILTER_SHARE: u64 = 16;
 
@@ -58,6 +63,10 @@ pub(crate) struct State {
     /// The facts of the tenants that are not in `usages`. It wraps, as a stored usage may be too high.
     other_facts: u64,
     heads: Heads,
+    /// Of the artifacts whose past has changed lately. A merge takes the entry out, and puts it back if it succeeds.
+    mentions: BTreeMap<(TenantId, ArtifactId), Mentions>,
+    /// When `mentions` was last empty.
+    mentions_since: UnixNanos,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) shared: Arc<Shared>,
     /// The oldest tombstone that has retired an artifact with history in the current group.
@@ -80,6 +89,8 @@ impl Committer {
             format: layout::read_meta(&*engine, layout::FORMAT, v1::decode_number)?,
             options,
             sequence,
+            mentions: BTreeMap::new(),
+            mentions_since: UnixNanos::default(),
             usages: BTreeMap::new(),
             other_facts: fingerprint.count,
             fingerprint,
@@ -99,9 +110,12 @@ impl Committer {
 
     pub(crate) fn group(&mut self, room: Room) -> Group<'_> {
         let now = self.now();
+        let State { mentions, mentions_since, .. } = &mut self.state;
+        if !(1..=MENTIONS_MAX).contains(&mentions.len()) || now.since(*mentions_since) > MENTIONS_TIME_MAX {
+            (*mentions, *mentions_since) = (BTreeMap::new(), now);
+        }
         let staging = Staging::with_filter(self.disk.engine(), &mut self.filter);
-        let (changed, mentions) = (BTreeMap::new(), BTreeMap::new());
-        Group { staging, state: &mut self.state, changed, mentions, fact_changes: Vec::new(), room, now }
+        Group { staging, state: &mut self.state, changed: BTreeMap::new(), fact_changes: Vec::new(), room, now }
     }
 
     /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
@@ -147,8 +161,6 @@ pub(crate) struct Group<'a> {
     pub(crate) state: &'a mut State,
     /// By key of [`layout::head`].
     changed: BTreeMap<Vec<u8>, Change>,
-    /// Of the artifacts whose past has changed in this group. A merge takes the entry out, and puts it back if it succeeds.
-    mentions: BTreeMap<(TenantId, ArtifactId), Mentions>,
     fact_changes: Vec<FactChange>,
     room: Room,
     pub(crate) now: UnixNanos,
@@ -179,7 +191,7 @@ impl Group<'_> {
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
         let names = (tenant.clone(), artifact.clone());
-        let mut mentions = self.mentions.remove(&names).unwrap_or_default();
+        let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
         let history = self.staging.history_of(tenant, artifact, &head.history);
         let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
         let merged = head.projection.merge((&mut rows, &mut mentions), same, fact, &history)?;
@@ -218,7 +230,7 @@ impl Group<'_> {
 
     fn keep_mentions(&mut self, names: (TenantId, ArtifactId), mentions: Mentions) {
         if mentions.is_loaded() {
-            self.mentions.insert(names, mentions);
+            self.state.mentions.insert(names, mentions);
         }
     }
 
@@ -226,7 +238,7 @@ impl Group<'_> {
     pub(super) fn retract(&mut self, tenant: &TenantId, known: LocatedFact) -> Result<(), ReadError> {
         let artifact = known.fact.artifact().clone();
         let names = (tenant.clone(), artifact.clone());
-        let mut mentions = self.mentions.remove(&names).unwrap_or_default();
+        let mut mentions = self.state.mentions.remove(&names).unwrap_or_default();
         let mut head = self.head(tenant, &artifact)?;
         let mut rows = self.rows(tenant, &head, known.fact.transition())?;
         let history = self.staging.history_of(tenant, &artifact, &head.history);

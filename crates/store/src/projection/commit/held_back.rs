@@ -13,7 +13,7 @@ use crate::error::WriteError;
 /// When to resend the parts after a refused one.
 const BROKEN_SERIES_RETRY: Duration = Duration::from_secs(1);
 
-/// An ordered series ends once this many artifacts had a transition refused.
+/// A series ends once this many artifacts had a transition refused.
 const REFUSED_MAX: usize = 100_000;
 
 /// The parts of one stream of transitions. None is decided after one that failed, as it may depend on that.
@@ -22,6 +22,8 @@ pub struct Series {
     is_broken: Arc<AtomicBool>,
     /// The artifacts with a refused transition, if the series is ordered.
     refused: Option<Arc<Mutex<BTreeSet<ArtifactId>>>>,
+    /// The artifacts with a transition that may be accepted later, if the series is not ordered.
+    postponed: Arc<Mutex<BTreeSet<ArtifactId>>>,
 }
 
 impl Series {
@@ -41,7 +43,7 @@ impl Series {
             return Err(WriteError::Overloaded { retry_after: BROKEN_SERIES_RETRY });
         }
         let outcome = match &self.refused {
-            None => submit(),
+            None => submit().map_err(|error| self.unless_postponed(artifact, error)),
             Some(refused) => {
                 let mut refused = refused.lock().unwrap_or_else(PoisonError::into_inner);
                 if refused.contains(artifact) {
@@ -61,6 +63,24 @@ impl Series {
             self.end();
         }
         outcome
+    }
+
+    /// Keeps a ref from being refused for good while the transition that opens it may only have to wait.
+    fn unless_postponed(&self, artifact: &ArtifactId, error: WriteError) -> WriteError {
+        let mut postponed = self.postponed.lock().unwrap_or_else(PoisonError::into_inner);
+        match error {
+            WriteError::Refused(Refusal::UnknownPendingRef { .. }) if postponed.contains(artifact) => {
+                return WriteError::AfterPostponed;
+            }
+            WriteError::AheadOfClock { .. } | WriteError::UpgradeNeeded { .. } => {
+                postponed.insert(artifact.clone());
+            }
+            _ => {}
+        }
+        if postponed.len() >= REFUSED_MAX {
+            self.end();
+        }
+        error
     }
 
     pub(crate) fn end(&self) {
