@@ -107,6 +107,7 @@ mod tests {
                 | Kind::OutcomeUnknown
                 | Kind::MigrationPending
                 | Kind::ClockFenced
+                | Kind::AheadOfClock
                 | Kind::UnverifiableRef
                 | Kind::Overloaded
                 | Kind::StorageFailed

@@ -75,7 +75,7 @@ pub(crate) enum Failure {
         /// Which ones.
         detail: String,
     },
-    /// Some lines of an import were refused, as was reported already.
+    /// Some lines of an import were refused, or some artifacts were not restored, as was reported already.
     Lines(Exit),
     /// A server to measure cannot be reached, or stopped answering.
     Unreachable(Unreachable),
@@ -275,7 +275,11 @@ fn hints(error: &Error) -> Vec<&'static str> {
         Some(Kind::NotProjected) => hints.push("List the artifacts on this node: plimsoll list"),
         Some(Kind::ProjectionMoved) => hints.push("Read the artifact again before you post: plimsoll get ID"),
         Some(Kind::TransitionConflict) => hints.push("Use a new transition_id for different content."),
-        Some(Kind::UnknownPendingRef) => hints.push("Post the ref as pending first, with the same idempotency_key."),
+        Some(Kind::UnknownPendingRef) => {
+            hints.push(
+                "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it.",
+            );
+        }
         Some(Kind::PositionGone) => {
             hints.push(
                 "Read the list again (plimsoll list --all), then watch without --from. For events, leave out --since.",
@@ -294,7 +298,14 @@ fn hints(error: &Error) -> Vec<&'static str> {
             hints.push("Its version is not the one that you gave: read it again before you replace it.");
         }
         Some(Kind::LedgerNotFormed) => hints.push("Form it once, on any node: plimsoll ledger init"),
-        Some(Kind::UpgradeNeeded) => hints.push("See the versions of the members: plimsoll status"),
+        Some(Kind::UpgradeNeeded) => {
+            hints.push("Upgrade all members, and forget those that will not come back. List them: plimsoll members");
+        }
+        Some(Kind::AheadOfClock) => {
+            hints.push(
+                "Compare the clocks of the writer and the node. The same command succeeds once that time has come.",
+            );
+        }
         Some(Kind::NoMajority) => hints.push("See which members are missing: plimsoll status"),
         Some(Kind::NotReady) => {
             hints.push("The same command may succeed later; plimsoll status shows the reason.");
