@@ -5,6 +5,8 @@ mod dev;
 mod dev_repository;
 mod import;
 mod mirror;
+mod order;
+mod undelete;
 mod validation;
 
 use std::ffi::OsString;

@@ -15,7 +15,7 @@ use crate::cluster::{ledger, members, tls};
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
-use crate::projections::{explain, export, import, mirror, post, read, watch};
+use crate::projections::{explain, export, import, mirror, post, read, undelete, watch};
 use crate::validation::{self, ValidationCommand};
 use crate::{
     backup, bench, comparison, dev, directives, environments, migrate, packages, repositories, serve, whereabouts,
@@ -60,6 +60,7 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
 fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, ConfigError> {
     match command {
         DataCommand::Import(_) => global.client(import::RETRY, notices),
+        DataCommand::Undelete(_) => global.client(undelete::RETRY, notices),
         // These two outlast an outage with retries of their own.
         DataCommand::Validation(ValidationCommand::Worker(_)) => global.client(RetryPolicy::never(), notices),
         DataCommand::Validation(ValidationCommand::Wait(_)) => {
@@ -96,7 +97,7 @@ pub(crate) async fn ask(
         DataCommand::Import(import) => import::import(client, import, global.token(), printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
-        DataCommand::History { artifact_id, pages } => read::history(client, artifact_id, pages, printer).await,
+        DataCommand::History(arguments) => read::history(client, arguments, printer).await,
         DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
         DataCommand::List { status, pages } => read::list(client, status.as_deref(), pages, printer).await,
         DataCommand::Watch { from } => watch::watch(client, from.clone(), printer).await,
@@ -104,6 +105,7 @@ pub(crate) async fn ask(
         DataCommand::Delete { artifact_id, if_match } => {
             post::delete(client, artifact_id, if_match.as_deref(), printer).await
         }
+        DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         DataCommand::Directive(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
         DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,

@@ -7,6 +7,8 @@ pub(crate) mod import;
 pub(crate) mod mirror;
 pub(crate) mod post;
 pub(crate) mod read;
+mod retired;
 #[cfg(test)]
 mod tests;
+pub(crate) mod undelete;
 pub(crate) mod watch;

@@ -91,6 +91,7 @@ pub use plimsoll_domain::ledger::packages::{
     LINK_TARGET_BYTES_MAX, PathRule, RelativePath, SYMBOLIC_LINK, Texts, TextsRule, link_target,
 };
 pub use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId};
+pub use plimsoll_domain::projection::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX};
 // For the load generator of the command line; not part of the API.
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;

@@ -10,7 +10,9 @@ use crate::directives::DirectiveCommand;
 use crate::environments::{DeployedArguments, EnvironmentArguments};
 use crate::options::{ConsistencyArguments, PageArguments};
 use crate::packages::{ManifestArguments, PackagesArguments, PushArguments};
-use crate::projections::arguments::{CursorArguments, ImportArguments, PostArguments};
+use crate::projections::arguments::{
+    CursorArguments, HistoryArguments, ImportArguments, PostArguments, UndeleteArguments,
+};
 use crate::projections::mirror::MirrorArguments;
 use crate::validation::ValidationCommand;
 use crate::whereabouts::WhereArguments;
@@ -90,6 +92,9 @@ Examples:
     ///
     /// It is safe to post the same transition again, also at another node. A node recognises its `transition_id` while the artifact
     /// exists, and for at least 7 days after the artifact is retired (setting `retention_s`).
+    ///
+    /// The transition that happened last gives the status: by its `occurred_at`, or else by when it was first accepted. The command says
+    /// so if yours is superseded. A transition without a status is a callback, which only resolves refs.
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
@@ -101,7 +106,8 @@ Example:
     /// The file has one transition a line (NDJSON) and can have any length. A JSON array, and objects over several lines, work too.
     ///
     /// Lines are posted in order. A rejected line is reported, and the import continues. Later lines of the same artifact are held back,
-    /// so that the artifact does not end with a wrong status. --refused writes all of these lines to a file: correct it, and import it.
+    /// so that the artifact does not end with a wrong status, and no callback precedes its pending ref. --refused writes all of these
+    /// lines to a file: correct it, and import it.
     ///
     /// If the node cannot accept a line now, and retries do not help, the import stops there with exit code 3. With --resume, the
     /// same command continues at that line. Without it, you can start again: accepted lines are not applied twice.
@@ -130,22 +136,18 @@ Examples:
   Wait until a transition that was posted at another node is visible here:
     $ plimsoll cursor spec-login-flow --contains T-1 --wait 30")]
     Cursor(CursorArguments),
-    /// Show the transitions of an artifact, newest first
+    /// Show the transitions of an artifact, the one that happened last first
+    ///
+    /// A line begins with the time and the node of the first acceptance. It ends with `occurred_at`, if that is earlier, and the author.
     #[command(after_help = "\
-Example:
-  $ plimsoll history spec-login-flow --limit 10")]
-    History {
-        /// The artifact.
-        #[arg(value_name = "ARTIFACT_ID")]
-        artifact_id: String,
-        /// Which part of it.
-        #[command(flatten)]
-        pages: PageArguments,
-    },
+Examples:
+  $ plimsoll history spec-login-flow --limit 10
+  $ plimsoll history spec-login-flow --retired")]
+    History(HistoryArguments),
     /// Explain why an artifact has its status and refs
     ///
     /// Shows the transition that decided the status and each ref on this node, the conflicts that were resolved, and the members that
-    /// have another version of the artifact at this moment.
+    /// have another version of the artifact at this moment. For a retired artifact, it shows who retired it and when, and its last status.
     #[command(after_help = "\
 Example:
   $ plimsoll explain spec-login-flow")]
@@ -193,8 +195,8 @@ Examples:
     Mirror(MirrorArguments),
     /// Retire an artifact
     ///
-    /// A later transition brings it back. If the response is lost, the command does not try again, because that could retire a newer
-    /// status: look at the artifact first.
+    /// `plimsoll undelete` takes this back, until the transitions are purged. A later transition also brings the artifact back, without its
+    /// refs. If the response is lost, the command does not try again, because that could retire a newer status: look at the artifact first.
     #[command(after_help = "\
 Examples:
   $ plimsoll delete spec-login-flow
@@ -207,6 +209,19 @@ Examples:
         #[arg(long, value_name = "VERSION")]
         if_match: Option<String>,
     },
+    /// Bring retired artifacts back, with their last status and their refs
+    ///
+    /// This works until their transitions are purged, 14 days after the retirement (twice the setting `retention_s`). An artifact that is
+    /// not retired is left alone, so it is safe to run the command again. A transition that happened after the retirement still wins, even
+    /// if it is posted later. The exit code is 5 if an artifact is unknown or purged; the others are restored all the same.
+    ///
+    /// An artifact with over 128 refs can need several transitions. Until all are posted, its refs are kept in a file
+    /// `plimsoll-undelete-….json` in the current folder: after an interruption, run the same command in the same folder.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll undelete spec-login-flow
+  $ plimsoll undelete --since 2026-12-24T18:00:00Z --author ci --dry-run")]
+    Undelete(UndeleteArguments),
     /// Write and read directives: texts that say what work is for
     ///
     /// When a pull request is opened for a directive, its text of that moment is saved as a revision.

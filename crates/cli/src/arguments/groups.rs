@@ -13,7 +13,10 @@ use super::Arguments;
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
     ("Changes and environments", &["where", "compare", "repositories", "deployed", "environments", "environment"]),
-    ("Statuses", &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "import", "mirror"]),
+    (
+        "Statuses",
+        &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete", "import", "mirror"],
+    ),
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),
     ("Validation", &["validation"]),

@@ -1,10 +1,13 @@
-//! The arguments of `post`, `import` and `cursor`.
+//! The arguments of `post`, `import`, `cursor`, `history` and `undelete`.
 
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use plimsoll_client::UnixNanos;
+
+use crate::options::PageArguments;
 
 /// The arguments of `post`.
 #[derive(Debug, Args)]
@@ -55,6 +58,40 @@ pub(crate) struct CursorArguments {
     /// Respond when this transition is visible on the node.
     #[arg(long, value_name = "TRANSITION_ID")]
     pub(crate) contains: Option<String>,
+}
+
+/// The arguments of `history`.
+#[derive(Debug, Args)]
+pub(crate) struct HistoryArguments {
+    /// The artifact.
+    #[arg(value_name = "ARTIFACT_ID")]
+    pub(crate) artifact_id: String,
+    /// If the artifact is retired, show who retired it, and the transitions that the retirement hides.
+    #[arg(long)]
+    pub(crate) retired: bool,
+    #[command(flatten)]
+    pub(crate) pages: PageArguments,
+}
+
+/// The arguments of `undelete`.
+#[derive(Debug, Args)]
+pub(crate) struct UndeleteArguments {
+    /// The artifacts.
+    #[arg(value_name = "ARTIFACT_ID", required_unless_present = "since", conflicts_with_all = ["since", "author"])]
+    pub(crate) artifact_ids: Vec<String>,
+    /// All artifacts that were retired at this time or later, such as 2026-12-24T18:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) since: Option<UnixNanos>,
+    /// With --since, only those that the API token with this name has retired.
+    #[arg(long, value_name = "NAME", requires = "since")]
+    pub(crate) author: Option<String>,
+    /// Show what would be restored, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
+fn time(text: &str) -> Result<UnixNanos, String> {
+    UnixNanos::from_rfc3339(text).ok_or_else(|| "must be an RFC 3339 time, such as 2026-12-24T18:00:00Z".to_owned())
 }
 
 fn wait(text: &str) -> Result<Duration, String> {

@@ -2,19 +2,53 @@
 
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{
-    Conflict, Conflicts, ExplainedRef, Explanation, MemberToken, ProducedRef, RefReason, Said,
+    Conflict, Conflicts, ExplainedRef, Explanation, MemberToken, ProducedRef, RefReason, Retirement, Said,
 };
+use plimsoll_client::wire::problem::Kind;
 use serde_json::json;
 
+use super::retired::{Life, State, command_for, count_refs, when_and_who};
+use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
 
 pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Printer) -> Result<(), Failure> {
     let asked = || Failure::request(format!("explain {artifact_id:?}"));
-    let explanation = client.explanation(artifact_id).await.map_err(asked())?;
+    let explanation = match client.explanation(artifact_id).await {
+        Ok(explanation) => explanation,
+        Err(error) if error.kind() == Some(Kind::NotProjected) => {
+            // A reader without an API token may not see retirements, and an earlier release does not show them.
+            return match State::read(client, artifact_id).await {
+                Ok(State::Retired(life)) => print_retired(&life.retirement, Some(&life), printer),
+                Ok(State::Purged(retirement)) => print_retired(&retirement, None, printer),
+                Err(failure) if failure.exit() == Exit::Transient => Err(failure),
+                _ => Err(asked()(error)),
+            };
+        }
+        Err(error) => return Err(asked()(error)),
+    };
     let conflicts = client.conflicts(artifact_id).await.map_err(asked())?;
     let value = json!({"explanation": explanation, "conflicts": conflicts.items});
     printer.answer(&value, || text(&explanation, &conflicts))
+}
+
+/// `life` is `None` after the purge.
+fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Printer) -> Result<(), Failure> {
+    let artifact_id = &retirement.artifact_id;
+    let last = life.map(|life| json!({"status": life.status, "status_by": life.status_by, "produced_refs": life.refs}));
+    printer.answer(&json!({"retirement": retirement, "last": last}), || {
+        let mut lines = vec![format!("artifact  {artifact_id}"), format!("retired   {}", when_and_who(retirement))];
+        match life {
+            Some(life) => lines.extend([
+                format!("status    was {}, with {}", life.status, count_refs(life.refs.len())),
+                format!("          from {}", who(&life.status_by)),
+                String::new(),
+                format!("Bring it back: {}", command_for("undelete", artifact_id)),
+            ]),
+            None => lines.push("status    unknown: its transitions are purged".to_owned()),
+        }
+        lines.into_iter().collect::<Lines>()
+    })
 }
 
 fn text(explanation: &Explanation, conflicts: &Conflicts) -> Lines {
@@ -22,7 +56,7 @@ fn text(explanation: &Explanation, conflicts: &Conflicts) -> Lines {
         format!("artifact  {}", explanation.artifact_id),
         format!("version   {}", explanation.committed_version),
         format!("status    {}", explanation.status),
-        format!("          from {}, the latest transition", who(&explanation.status_by)),
+        format!("          from {}, the transition that happened last", who(&explanation.status_by)),
     ];
     explanation.produced_refs.iter().for_each(|explained| lines.extend(ref_lines(explained)));
     if !conflicts.items.is_empty() {
@@ -39,7 +73,12 @@ fn text(explanation: &Explanation, conflicts: &Conflicts) -> Lines {
 }
 
 fn who(said: &Said) -> String {
-    format!("{} at {}", said.transition_id, said.stamp)
+    let Said { transition_id, stamp, occurred_at, author } = said;
+    let by = author.as_ref().map(|author| format!(" by {author}")).unwrap_or_default();
+    match occurred_at {
+        Some(time) => format!("{transition_id} at {time} (posted at {stamp}){by}"),
+        None => format!("{transition_id} at {stamp}{by}"),
+    }
 }
 
 fn ref_lines(explained: &ExplainedRef) -> [String; 2] {

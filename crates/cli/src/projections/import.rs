@@ -5,7 +5,7 @@
 //! and must not overtake it. After each chunk the state file, if there is one, says how far it came.
 //!
 //! A line that was accepted may be posted again at any time. One that was refused may not, once a later transition of
-//! its artifact was accepted: accepted now, it would be the newest. So what was answered is not posted again as long as
+//! its artifact was accepted: accepted now without a time, it would be the newest. So what was answered is not posted again as long as
 //! the state tells, and the state tells nothing that is not on the disk; and what follows a refused line is held back: see [`order`].
 //!
 //! With several nodes a chunk may go on at another one. A line that both have taken is one transition; one that was

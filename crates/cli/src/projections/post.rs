@@ -3,12 +3,13 @@
 use std::io::Read as _;
 
 use anyhow::Context as _;
-use plimsoll_client::wire::http::v1::PostTransition;
+use plimsoll_client::wire::http::v1::NewTransition;
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
+use super::retired::command_for;
 use crate::failure::Failure;
 use crate::input::open;
 use crate::printer::Printer;
@@ -30,17 +31,26 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
     };
     let options = PostOptions { precondition, ack: arguments.ack };
     let posted = client
-        .post_transition(&transition, &options)
+        .post(&transition, &options)
         .await
         .map_err(Failure::request(format!("post {:?}", transition.transition_id)))?;
     printer.answer(posted.body(), || match &posted {
         Posted::Accepted(body) => format!("accepted {}", body.committed_version),
         Posted::Repeated(body) => format!("repeated {}", body.committed_version),
-    })
+    })?;
+    // A callback never gives the status.
+    if posted.body().superseded && transition.status.is_some() {
+        printer.flush()?;
+        printer.remark(format!(
+            "It is superseded: a transition or a retirement that happened later decides the status. See: {}",
+            command_for("explain", &transition.artifact_id)
+        ));
+    }
+    Ok(())
 }
 
 /// Reads a transition; what is no transition is refused as the node would.
-fn parse(text: &[u8]) -> Result<PostTransition, Problem> {
+fn parse(text: &[u8]) -> Result<NewTransition, Problem> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BODY_BYTES_MAX {
         return Err(Problem::new(Kind::TooLarge, "the transition is larger than 1 MiB"));
     }

@@ -1,8 +1,10 @@
 //! Keeps the order of an artifact's lines where one of them is refused.
 //!
-//! Of two transitions of an artifact the one that a node takes later decides the status. So were a line refused and the next one taken, the
-//! first one, corrected and sent again, would bring an old status back. Therefore what comes after a refused line of an artifact is held
-//! back, and goes to the file of refused lines with it: corrected and imported, all of them are in their order.
+//! Of two transitions without `occurred_at` the one that a node takes later decides the status. So were a line refused and the next one
+//! taken, the first one, corrected and sent again, would bring an old status back. Therefore what comes after a refused line of an artifact
+//! is held back, and goes to the file of refused lines with it: corrected and imported, all of them are in their order.
+//!
+//! Lines with a time are held back too: they may resolve a ref that the refused line opens, and its correction may drop the time.
 //!
 //! Invalid lines are found here, before anything is posted. If a node refuses a line, the node holds back the later ones.
 

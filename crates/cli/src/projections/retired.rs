@@ -1,0 +1,180 @@
+//! Reads what is left of a retired artifact, and puts it into words.
+
+use std::collections::BTreeMap;
+
+use plimsoll_client::wire::http::v1::{HistoryEntry, ProducedRef, Retirement, Said};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, Error, PageQuery};
+use serde::{Deserialize, Serialize};
+
+use crate::failure::Failure;
+use crate::printer::shell_word;
+use crate::printer::table::to_the_second;
+
+/// The most that a node puts on a page.
+pub(super) const PAGE_ITEMS: u32 = 1_000;
+
+/// An artifact at one node.
+pub(super) enum State {
+    Unknown,
+    /// It is not retired. The entry is the latest of its history.
+    Present(HistoryEntry),
+    Retired(Life),
+    /// It is retired, and the node does not have the transitions that it had until then.
+    Purged(Retirement),
+}
+
+/// The status and the refs that a retirement hides.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Life {
+    pub(super) retirement: Retirement,
+    pub(super) status: String,
+    pub(super) status_by: Said,
+    /// One for each key, sorted by key.
+    pub(super) refs: Vec<ProducedRef>,
+}
+
+impl State {
+    pub(super) async fn read(client: &Client, artifact_id: &str) -> Result<Self, Failure> {
+        let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
+        let mut fold: Option<Fold> = None;
+        loop {
+            let page = match client.history_even_if_retired(artifact_id, &query).await {
+                Ok(page) => page,
+                Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
+                Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
+            };
+            let changed = || Failure::Passing { detail: format!("{artifact_id:?} changed while its history was read") };
+            let mut so_far = match (fold, page.retirement) {
+                (None, None) => return page.items.into_iter().next().map(Self::Present).ok_or_else(changed),
+                (None, Some(retirement)) => Fold::new(retirement),
+                (Some(fold), Some(retirement)) if fold.retirement.stamp == retirement.stamp => fold,
+                (Some(_), _) => return Err(changed()),
+            };
+            page.items.into_iter().for_each(|entry| so_far.add(entry));
+            if page.next.is_none() {
+                return Ok(so_far.finish());
+            }
+            (query.page, fold) = (page.next, Some(so_far));
+        }
+    }
+}
+
+/// Folds a hidden history as a node folds a visible one.
+struct Fold {
+    retirement: Retirement,
+    winner: Option<(String, Said)>,
+    /// By repository and key: the ref, and the stamp of its resolution.
+    refs: BTreeMap<(String, String), (ProducedRef, Option<String>)>,
+    /// Whether a transition was accepted before the retirement. The purge leaves those that arrived after it, which are not the whole.
+    is_whole: bool,
+}
+
+impl Fold {
+    const fn new(retirement: Retirement) -> Self {
+        Self { retirement, winner: None, refs: BTreeMap::new(), is_whole: false }
+    }
+
+    /// Entries come in the order of the history.
+    fn add(&mut self, entry: HistoryEntry) {
+        let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback } = entry;
+        self.is_whole |= stamp < self.retirement.stamp;
+        for produced in produced_refs {
+            let (target_repo, idempotency_key) = key_of(&produced);
+            let key = (target_repo.to_owned(), idempotency_key.to_owned());
+            let resolved_at = matches!(produced, ProducedRef::Resolved { .. }).then(|| stamp.clone());
+            if self.refs.get(&key).is_none_or(|(_, standing)| *standing < resolved_at) {
+                self.refs.insert(key, (produced, resolved_at));
+            }
+        }
+        if self.winner.is_none() && !callback {
+            self.winner = Some((status, Said { transition_id, stamp, occurred_at, author }));
+        }
+    }
+
+    fn finish(self) -> State {
+        let Self { retirement, winner, refs, is_whole } = self;
+        let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
+        let refs = refs.into_values().map(|(produced, _)| produced).collect();
+        State::Retired(Life { retirement, status, status_by, refs })
+    }
+}
+
+/// The repository and the idempotency key.
+pub(super) fn key_of(produced: &ProducedRef) -> (&str, &str) {
+    let (ProducedRef::Pending { target_repo, idempotency_key }
+    | ProducedRef::Resolved { target_repo, idempotency_key, .. }) = produced;
+    (target_repo, idempotency_key)
+}
+
+/// The failure of a read. If the artifact was not found because it is retired, its hint says so.
+pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, error: Error) -> Failure {
+    let mut hint = None;
+    if error.kind() == Some(Kind::NotProjected)
+        && let Ok(page) = client.history_even_if_retired(artifact_id, &PageQuery { limit: Some(1), page: None }).await
+        && let Some(retirement) = page.retirement
+    {
+        let explain = command_for("explain", artifact_id);
+        hint = Some(format!("It was retired {}. See: {explain}", when_and_who(&retirement)).into());
+    }
+    Failure::Request { tried, error, hint }
+}
+
+/// `at 2026-12-24T18:30:00Z by ci`.
+pub(super) fn when_and_who(retirement: &Retirement) -> String {
+    let by = retirement.author.as_ref().map(|author| format!(" by {author}")).unwrap_or_default();
+    format!("at {}{by}", to_the_second(&retirement.retired_at))
+}
+
+pub(super) fn count_refs(count: usize) -> String {
+    if count == 1 { "1 ref".to_owned() } else { format!("{count} refs") }
+}
+
+/// A command about an artifact, to copy into a shell.
+pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
+    let end_of_options = if artifact_id.starts_with('-') { "-- " } else { "" };
+    format!("plimsoll {command} {end_of_options}{}", shell_word(artifact_id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn resolved(number: u64) -> ProducedRef {
+        let [target_repo, idempotency_key, url, created_at] = ["r", "k", "u", "c"].map(str::to_owned);
+        ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at }
+    }
+
+    /// Folds entries of a stamp and a ref, under a retirement with the stamp 5. The status of each is its stamp.
+    fn fold(entries: &[(&str, ProducedRef)]) -> State {
+        let [artifact_id, retired_at, stamp] = ["a", "", "5"].map(str::to_owned);
+        let mut fold = Fold::new(Retirement { artifact_id, retired_at, stamp, author: None });
+        for (stamp, produced) in entries {
+            let [transition_id, status, stamp] = [*stamp; 3].map(str::to_owned);
+            let (produced_refs, occurred_at, author) = (vec![produced.clone()], None, None);
+            fold.add(HistoryEntry {
+                transition_id,
+                status,
+                produced_refs,
+                stamp,
+                occurred_at,
+                author,
+                callback: false,
+            });
+        }
+        fold.finish()
+    }
+
+    #[test]
+    fn the_place_decides_the_status_and_the_stamp_decides_between_two_resolutions() {
+        let pending = ProducedRef::Pending { target_repo: "r".to_owned(), idempotency_key: "k".to_owned() };
+        let entries = [("1", pending.clone()), ("2", resolved(9)), ("3", resolved(7)), ("4", pending)];
+        let State::Retired(life) = fold(&entries) else { panic!("it can be restored") };
+        assert_eq!((&*life.status, life.refs), ("1", vec![resolved(7)]));
+    }
+
+    #[test]
+    fn a_late_transition_that_outlives_the_purge_is_not_the_last_status() {
+        assert!(matches!(fold(&[("6", resolved(7))]), State::Purged(_)));
+    }
+}

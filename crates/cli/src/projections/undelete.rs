@@ -1,0 +1,265 @@
+//! `plimsoll undelete`.
+//!
+//! A retirement is never removed. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
+//! The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
+
+mod journal;
+mod plan;
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
+use serde_json::{Value, json};
+
+use self::journal::Journal;
+use self::plan::Plan;
+use super::arguments::UndeleteArguments;
+use super::retired::{Life, PAGE_ITEMS, State, count_refs, when_and_who};
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::printer::Printer;
+
+/// The budget is below the 30 s of `Retry-After` that come with `upgrade-needed`: the command then posts without a time, and does not wait.
+pub(crate) const RETRY: RetryPolicy = RetryPolicy {
+    base: Duration::from_millis(100),
+    cap: Duration::from_secs(5),
+    budget: Duration::from_secs(25),
+    attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
+};
+
+/// Enough for the node to sync several posts together.
+const ARTIFACTS_AT_ONCE: usize = 16;
+
+/// The artifacts to restore. Those that `--since` has chosen have the stamp of the retirement that was listed.
+type Targets = BTreeMap<String, Option<String>>;
+
+pub(crate) async fn undelete(
+    client: &Client,
+    arguments: &UndeleteArguments,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let undelete = Undelete { client, arguments, journal: Journal::read() };
+    let targets = match arguments.since {
+        Some(since) => undelete.retired_since(since).await?,
+        None => arguments.artifact_ids.iter().map(|artifact_id| (artifact_id.clone(), None)).collect(),
+    };
+    let outcomes = stream::iter(&targets)
+        .map(async |(artifact_id, listed)| (artifact_id, undelete.one(artifact_id, listed.as_deref()).await));
+    let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
+    let (mut restored, mut exit) = (0_usize, Exit::Done);
+    while let Some((artifact_id, outcome)) = outcomes.next().await {
+        let outcome = outcome.or_else(Outcome::of_failure).inspect_err(|_| {
+            printer.remark("plimsoll: stopped; the same command in the same folder continues.");
+        })?;
+        restored += usize::from(matches!(outcome, Outcome::Restored(_) | Outcome::WouldRestore(_)));
+        if exit == Exit::Done {
+            exit = outcome.exit();
+        }
+        // The reader of the output may leave, as `head` does. The other artifacts are still to be restored.
+        match printer.answer(&outcome.value(artifact_id), || outcome.text(artifact_id)).and_then(|()| printer.flush()) {
+            Err(Failure::ClosedPipe) => {}
+            printed => printed?,
+        }
+    }
+    match (targets.len(), arguments.dry_run) {
+        (0, _) => printer.remark("No artifact that is still retired matches."),
+        (1, _) => {}
+        (all, true) => printer.remark(format!("{restored} of {all} artifacts would be restored.")),
+        (all, false) => printer.remark(format!("{restored} of {all} artifacts were restored.")),
+    }
+    if exit == Exit::Done { Ok(()) } else { Err(Failure::Lines(exit)) }
+}
+
+struct Undelete<'a> {
+    client: &'a Client,
+    arguments: &'a UndeleteArguments,
+    journal: Journal,
+}
+
+impl Undelete<'_> {
+    async fn retired_since(&self, since: UnixNanos) -> Result<Targets, Failure> {
+        let (since, author) = (since.to_text(), self.arguments.author.as_deref());
+        let target = |retirement: &Retirement| (retirement.artifact_id.clone(), Some(retirement.stamp.clone()));
+        let matches = |retirement: &&Retirement| {
+            retirement.retired_at >= since && author.is_none_or(|author| retirement.author.as_deref() == Some(author))
+        };
+        // An artifact whose restoration was interrupted is no longer listed.
+        let mut targets: Targets = self.journal.retirements().filter(matches).map(target).collect();
+        let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
+        loop {
+            let page = self.client.retirements(Some(&since), author, &query).await;
+            let page = page.map_err(Failure::request("list the retired artifacts"))?;
+            targets.extend(page.items.iter().map(target));
+            query.page = page.next;
+            if query.page.is_none() {
+                return Ok(targets);
+            }
+        }
+    }
+
+    async fn one(&self, artifact_id: &str, listed: Option<&str>) -> Result<Outcome, Failure> {
+        let life = match (State::read(self.client, artifact_id).await?, self.journal.get(artifact_id)) {
+            (State::Unknown, _) => return Ok(Outcome::Unknown),
+            (State::Purged(retirement), _) => return Ok(Outcome::Purged(retirement)),
+            (State::Retired(life), _) if listed.is_some_and(|stamp| stamp != life.retirement.stamp) => {
+                return Ok(Outcome::RetiredAgain);
+            }
+            (State::Retired(life), _) => life,
+            (State::Present(_), Some(unfinished)) => unfinished.clone(),
+            (State::Present(latest), None) if plan::has_sequel(&latest.transition_id) => {
+                return Ok(Outcome::Incomplete);
+            }
+            (State::Present(_), None) => return Ok(Outcome::NotRetired),
+        };
+        if self.arguments.dry_run {
+            return Ok(Outcome::WouldRestore(life));
+        }
+        let plan = Plan::of(&life)?;
+        if plan.rest.is_empty() {
+            return self.restore(&plan, life).await;
+        }
+        journal::write(&plan, &life)?;
+        let outcome = self.restore(&plan, life).await?;
+        // If the first transition of an earlier run is unknown here, its file may be for another store or tenant.
+        let is_foreign = matches!(outcome, Outcome::NotRetired) && self.journal.get(artifact_id).is_some();
+        if !is_foreign && !matches!(outcome, Outcome::AwaitsUpgrade) {
+            journal::remove(&plan)?;
+        }
+        Ok(outcome)
+    }
+
+    /// A node recognises a repeated transition before it checks the precondition. So this also continues an interrupted run.
+    async fn restore(&self, plan: &Plan, life: Life) -> Result<Outcome, Failure> {
+        let artifact_id = &plan.first.artifact_id;
+        let failed = || Failure::request(format!("restore {artifact_id:?}"));
+        let mut posted = self.post(&plan.first, Precondition::NotProjected).await;
+        if is_kind(&posted, Kind::UpgradeNeeded) {
+            posted = self.post(&without_time(&plan.first), Precondition::NotProjected).await;
+        }
+        if is_kind(&posted, Kind::ProjectionMoved) {
+            return Ok(Outcome::NotRetired);
+        }
+        let mut last = posted.map_err(failed())?;
+        for transition in &plan.rest {
+            let mut posted = self.post(transition, Precondition::Always).await;
+            if is_kind(&posted, Kind::UpgradeNeeded) {
+                // Without a time it would win over a newer status.
+                let current = self.client.projection(artifact_id).await.map_err(failed())?;
+                if !plan.has(&current.transition_id) {
+                    return Ok(Outcome::AwaitsUpgrade);
+                }
+                posted = self.post(&without_time(transition), Precondition::Token(current.committed_version)).await;
+            }
+            last = posted.map_err(failed())?;
+        }
+        if !last.body().superseded {
+            return Ok(Outcome::Restored(life));
+        }
+        match self.client.projection(artifact_id).await {
+            Ok(newer) => Ok(Outcome::Restored(Life { status: newer.status, ..life })),
+            Err(error) if error.kind() == Some(Kind::NotProjected) => Ok(Outcome::RetiredAgain),
+            Err(error) => Err(failed()(error)),
+        }
+    }
+
+    async fn post(&self, transition: &NewTransition, precondition: Precondition) -> Result<Posted, Error> {
+        self.client.post(transition, &PostOptions { precondition, ack: None }).await
+    }
+}
+
+fn is_kind(posted: &Result<Posted, Error>, kind: Kind) -> bool {
+    posted.as_ref().is_err_and(|error| error.kind() == Some(kind))
+}
+
+/// For a cluster in which a member has an earlier release.
+fn without_time(transition: &NewTransition) -> NewTransition {
+    let mut transition = transition.clone();
+    transition.occurred_at = None;
+    transition
+}
+
+/// What became of one artifact.
+enum Outcome {
+    Restored(Life),
+    WouldRestore(Life),
+    /// It never was, or it has come back.
+    NotRetired,
+    Unknown,
+    Purged(Retirement),
+    /// It came back and was retired anew while the command ran.
+    RetiredAgain,
+    /// An interrupted run has restored a part of its refs, and its file is not here.
+    Incomplete,
+    /// It got a newer status between two transitions that can have no time.
+    AwaitsUpgrade,
+    /// The node has rejected a request about this artifact.
+    Rejected(Failure),
+}
+
+impl Outcome {
+    /// A failure that the other artifacts would meet too ends the command.
+    fn of_failure(failure: Failure) -> Result<Self, Failure> {
+        if matches!(failure.exit(), Exit::Conflict | Exit::Refused) {
+            Ok(Self::Rejected(failure))
+        } else {
+            Err(failure)
+        }
+    }
+
+    fn exit(&self) -> Exit {
+        match self {
+            Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired => Exit::Done,
+            Self::Unknown | Self::Purged(_) => Exit::Refused,
+            Self::RetiredAgain | Self::Incomplete | Self::AwaitsUpgrade => Exit::Conflict,
+            Self::Rejected(failure) => failure.exit(),
+        }
+    }
+
+    fn value(&self, artifact_id: &str) -> Value {
+        let of_life =
+            |life: &Life| json!({"status": life.status, "refs": life.refs.len(), "retirement": life.retirement});
+        let (name, mut value) = match self {
+            Self::Restored(life) => ("restored", of_life(life)),
+            Self::WouldRestore(life) => ("would_restore", of_life(life)),
+            Self::NotRetired => ("not_retired", json!({})),
+            Self::Unknown => ("unknown", json!({})),
+            Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
+            Self::RetiredAgain => ("retired_again", json!({})),
+            Self::Incomplete | Self::AwaitsUpgrade => ("incomplete", json!({"detail": self.text(artifact_id)})),
+            Self::Rejected(failure) => ("rejected", json!({"problem": failure.document()})),
+        };
+        value["artifact_id"] = artifact_id.into();
+        value["outcome"] = name.into();
+        value
+    }
+
+    fn text(&self, artifact_id: &str) -> String {
+        let of_life = |life: &Life| {
+            let (refs, retired) = (count_refs(life.refs.len()), when_and_who(&life.retirement));
+            format!("{artifact_id}: {}, with {refs} (retired {retired})", life.status)
+        };
+        let cannot = |why: &str| format!("cannot restore {artifact_id}: {why}");
+        let lacks = |how: &str| format!("{artifact_id} is back, but lacks some of its refs: {how}");
+        match self {
+            Self::Restored(life) => format!("restored {}", of_life(life)),
+            Self::WouldRestore(life) => format!("would restore {}", of_life(life)),
+            Self::NotRetired => format!("left {artifact_id} alone: it is not retired"),
+            Self::Unknown => cannot("this node has no such artifact, retired or not"),
+            Self::Purged(retirement) => cannot(&format!(
+                "it was retired {}, and its transitions are purged. Post them again with new ids and without times, or use a backup",
+                when_and_who(retirement)
+            )),
+            Self::RetiredAgain => cannot("it came back and was retired again meanwhile"),
+            Self::Incomplete => lacks("run the command again in the folder in which it was interrupted"),
+            Self::AwaitsUpgrade => {
+                lacks("it has a newer status. Run the command again in this folder once all members are upgraded")
+            }
+            Self::Rejected(failure) => failure.summary(),
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! `plimsoll undelete`, and what other commands say of a retired artifact.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_tests::cli::{Run, command, finish, run};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::node::{Node, READ_TOKEN, Start, TOKEN};
+use plimsoll_tests::trace::{pending, resolved, transition};
+use plimsoll_wire::problem::{Kind, Problem};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::order::{at, callback, content, in_words, named_node};
+use super::{node, post};
+
+fn retire(node: &Node, artifact: &str) {
+    assert_eq!(run(&node.url, &["delete", artifact]).code, 0);
+}
+
+fn retired_at(node: &Node, artifact: &str) -> String {
+    run(&node.url, &["explain", artifact]).json()["retirement"]["retired_at"].as_str().unwrap().to_owned()
+}
+
+fn undelete(url: &str, folder: &Path, arguments: &[&str]) -> Run {
+    let mut command = command(url, &[&["undelete"], arguments].concat());
+    command.current_dir(folder);
+    finish(command, "")
+}
+
+/// The exit code, and each artifact with its outcome.
+fn outcomes(run: &Run) -> (i32, String) {
+    let line =
+        |line: &Value| format!("{} {}", line["artifact_id"].as_str().unwrap(), line["outcome"].as_str().unwrap());
+    (run.code, run.lines().iter().map(line).collect::<Vec<_>>().join(", "))
+}
+
+fn files(folder: &TempDir) -> usize {
+    fs::read_dir(folder.path()).unwrap().count()
+}
+
+/// Gives `spec` this many hundreds of refs, each opened and resolved, and retires it. Returns what it was.
+fn retire_large(node: &Node, hundreds: u64, url_padding: usize) -> Value {
+    for group in 0..hundreds * 2 {
+        let numbers = (1..=50).map(|number| group * 50 + number);
+        let (mut opened, mut closed) = (Vec::new(), Vec::new());
+        for number in numbers {
+            let mut produced = resolved(&format!("k-{number}"), number);
+            produced["url"] = format!("https://forge.example/{}/{number}", "x".repeat(url_padding)).into();
+            opened.push(pending(&format!("k-{number}")));
+            closed.push(produced);
+        }
+        assert_eq!(node.post(&transition("spec", &format!("t-{group}"), "approved", &opened)).status, 201);
+        assert_eq!(node.post(&callback("spec", &format!("c-{group}"), &closed)).status, 201);
+    }
+    let was = content(node, "spec");
+    retire(node, "spec");
+    was
+}
+
+/// Runs `work` with the URL of a proxy in front of a node. `before_post` sees each transition first, and may refuse it in the node's place.
+fn through_proxy(
+    node: &Node,
+    before_post: impl Fn(&Value) -> Option<Kind> + Sync,
+    work: impl FnOnce(&str) -> Run,
+) -> Run {
+    let (listener, is_done) = (TcpListener::bind("127.0.0.1:0").unwrap(), AtomicBool::new(false));
+    let address = listener.local_addr().unwrap();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            for stream in listener.incoming().take_while(|_| !is_done.load(Ordering::SeqCst)) {
+                forward(&stream.unwrap(), node, &before_post);
+            }
+        });
+        let run = work(&format!("http://{address}"));
+        is_done.store(true, Ordering::SeqCst);
+        drop(TcpStream::connect(address));
+        run
+    })
+}
+
+fn forward(mut stream: &TcpStream, node: &Node, before_post: &impl Fn(&Value) -> Option<Kind>) {
+    let mut reader = BufReader::new(stream);
+    let head: Vec<String> = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let Some((first, headers)) = head.split_first() else { return };
+    let mut headers: Vec<(&str, &str)> = headers.iter().filter_map(|line| line.split_once(": ")).collect();
+    let length =
+        headers.iter().find(|(name, _)| *name == "content-length").map_or(0, |(_, text)| text.parse().unwrap());
+    let mut body = vec![0; length];
+    reader.read_exact(&mut body).unwrap();
+    headers.retain(|(name, _)| name.starts_with("if-") || *name == "content-type");
+    let (status, more, text) = match serde_json::from_slice(&body).ok().and_then(|posted| before_post(&posted)) {
+        Some(kind) => {
+            let more = "retry-after: 30\r\ncontent-type: application/problem+json".to_owned();
+            (kind.status(), more, json!(Problem::new(kind, "refused")).to_string())
+        }
+        None => {
+            let words: Vec<&str> = first.split(' ').collect();
+            let answer = node.send(words[0], words[1], &headers, &body);
+            (answer.status, format!("content-type: {}", answer.header("content-type")), answer.text)
+        }
+    };
+    write!(stream, "HTTP/1.1 {status} \r\n{more}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{text}", text.len())
+        .unwrap();
+}
+
+fn is_part(posted: &Value, number: u32) -> bool {
+    posted["transition_id"].as_str().is_some_and(|id| id.contains(&format!("-{number}-of-")))
+}
+
+#[test]
+fn an_artifact_comes_back_with_its_last_status_and_its_refs_and_only_once() {
+    let (node, data) = node();
+    post(&node, &transition("spec", "t-0", "of an earlier life", &[pending("old")]));
+    retire(&node, "spec");
+    post(&node, &transition("spec", "t-1", "in_review", &[pending("a"), pending("b")]));
+    post(&node, &transition("spec", "t-2", "approved", &[]));
+    post(&node, &callback("spec", "t-3", &[resolved("a", 7)]));
+    let was = content(&node, "spec");
+    for _ in 0..2 {
+        retire(&node, "spec");
+        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (0, "spec restored".to_owned()));
+        assert_eq!(content(&node, "spec"), was);
+        let version = run(&node.url, &["cursor", "spec"]).json();
+        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (0, "spec not_retired".to_owned()));
+        assert_eq!(run(&node.url, &["cursor", "spec"]).json(), version);
+    }
+}
+
+#[test]
+fn a_commit_after_the_retirement_wins_although_it_is_posted_after_the_undelete() {
+    let (node, data) = node();
+    post(&node, &at("2026-01-01T00:00:00Z", transition("spec", "t-1", "draft", &[])));
+    retire(&node, "spec");
+    let committed = UnixNanos::parse(&retired_at(&node, "spec")).unwrap().after(Duration::from_micros(1));
+    assert_eq!(undelete(&node.url, data.path(), &["spec"]).code, 0);
+    post(&node, &at(&committed.to_text(), transition("spec", "t-2", "approved", &[])));
+    assert_eq!(content(&node, "spec")["status"], "approved");
+}
+
+#[test]
+fn the_most_refs_and_the_longest_urls_come_back() {
+    for (hundreds, url_padding) in [(100, 1), (2, 2_000)] {
+        let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+        let was = retire_large(&node, hundreds, url_padding);
+        assert_eq!(undelete(&node.url, folder.path(), &["spec"]).json()["refs"], hundreds * 100);
+        assert!(content(&node, "spec") == was);
+        assert_eq!(files(&folder), 0);
+    }
+}
+
+#[test]
+fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhile() {
+    for arguments in [&["spec"][..], &["--since", "2020-01-01T00:00:00Z"]] {
+        let ((node, data), folder) = (node(), tempfile::tempdir().unwrap());
+        let was = retire_large(&node, 3, 1);
+        let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
+        assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, folder.path(), arguments)).code, 3);
+        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (4, "spec incomplete".to_owned()));
+        post(&node, &transition("spec", "newer", "merged", &[]));
+        assert_eq!(outcomes(&undelete(&node.url, folder.path(), arguments)), (0, "spec restored".to_owned()));
+        assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
+        assert_eq!(files(&folder), 0);
+    }
+}
+
+#[test]
+fn an_artifact_that_comes_back_during_the_undelete_is_left_alone() {
+    let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+    retire_large(&node, 2, 1);
+    let overtake = |_: &Value| {
+        node.post(&transition("spec", "back", "draft", &[]));
+        None
+    };
+    let raced = through_proxy(&node, overtake, |url| undelete(url, folder.path(), &["spec"]));
+    assert_eq!((outcomes(&raced), files(&folder)), ((0, "spec not_retired".to_owned()), 0));
+    assert_eq!(content(&node, "spec"), json!({"status": "draft", "produced_refs": []}));
+}
+
+#[test]
+fn undelete_posts_without_times_while_a_member_has_an_earlier_release() {
+    let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+    let was = retire_large(&node, 3, 1);
+    let earlier = |posted: &Value| posted.get("occurred_at").map(|_| Kind::UpgradeNeeded);
+    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, folder.path(), &["spec"])).code, 0);
+    assert!(content(&node, "spec") == was);
+
+    retire(&node, "spec");
+    let overtake = |posted: &Value| {
+        if is_part(posted, 2) {
+            node.post(&transition("spec", "newer", "merged", &[]));
+        }
+        earlier(posted)
+    };
+    let stopped = through_proxy(&node, overtake, |url| undelete(url, folder.path(), &["spec"]));
+    assert_eq!(outcomes(&stopped), (4, "spec incomplete".to_owned()));
+    assert_eq!(undelete(&node.url, folder.path(), &["spec"]).code, 0);
+    assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
+}
+
+#[test]
+fn since_and_author_choose_among_the_artifacts_that_are_still_retired() {
+    let (node, data) = named_node();
+    for artifact in ["earlier", "a", "b", "back", "by-ops"] {
+        post(&node, &transition(artifact, artifact, "approved", &[]));
+        let token = if artifact == "by-ops" { "secret-of-ops" } else { TOKEN };
+        assert_eq!(run(&node.url, &["--token", token, "delete", artifact]).code, 0);
+    }
+    post(&node, &transition("back", "again", "draft", &[]));
+    let since = retired_at(&node, "a");
+    let since = |more: &[&str]| outcomes(&undelete(&node.url, data.path(), &[&["--since", &since], more].concat()));
+    assert_eq!(since(&["--dry-run"]), (0, "a would_restore, b would_restore, by-ops would_restore".to_owned()));
+    assert_eq!(since(&["--author", "ci"]), (0, "a restored, b restored".to_owned()));
+    assert_eq!(since(&["--author", "ci"]), (0, String::new()));
+    assert_eq!(since(&[]), (0, "by-ops restored".to_owned()));
+    assert_eq!((run(&node.url, &["get", "earlier"]).code, &content(&node, "back")["status"]), (5, &json!("draft")));
+}
+
+#[test]
+fn an_unknown_artifact_does_not_stop_the_others_and_wrong_arguments_change_nothing() {
+    let (node, data) = node();
+    post(&node, &transition("spec", "t-1", "draft", &[]));
+    retire(&node, "spec");
+    let wrong: [&[&str]; 5] = [
+        &[],
+        &["--since", "yesterday"],
+        &["spec", "--author", "ci"],
+        &["spec", "--since", "2020-01-01T00:00:00Z"],
+        &["spec", "--token", READ_TOKEN],
+    ];
+    for arguments in wrong {
+        assert_eq!(undelete(&node.url, data.path(), arguments).code, 2, "{arguments:?}");
+    }
+    let both = undelete(&node.url, data.path(), &["nothing", "spec"]);
+    assert_eq!(outcomes(&both), (5, "nothing unknown, spec restored".to_owned()));
+}
+
+#[test]
+fn a_purged_artifact_is_still_explained_and_cannot_be_restored() {
+    let data = tempfile::tempdir().unwrap();
+    let node = Start::on(data.path()).arguments(&["--retention-s", "2"]).start().unwrap();
+    post(&node, &transition("spec", "t-1", "approved", &[]));
+    retire(&node, "spec");
+    post(&node, &at("2026-01-01T00:00:00Z", transition("spec", "late", "draft", &[])));
+    until("it is purged", || run(&node.url, &["explain", "spec"]).json()["last"].is_null());
+    assert!(in_words(&node, &["explain", "spec"], "").answers.contains("its transitions are purged"));
+    assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (5, "spec purged".to_owned()));
+}
+
+#[test]
+fn explain_get_and_history_say_who_retired_an_artifact() {
+    let (node, _data) = named_node();
+    post(&node, &transition("my spec", "t-1", "approved", &[pending("k")]));
+    assert_eq!(run(&node.url, &["--token", "secret-of-ops", "delete", "my spec"]).code, 0);
+    let retired = format!("at {:.19}Z by ops", retired_at(&node, "my spec"));
+    let explained = in_words(&node, &["explain", "my spec"], "").answers;
+    for part in [&retired, "was approved, with 1 ref", "by ci", "plimsoll undelete 'my spec'"] {
+        assert!(explained.contains(part), "no {part}: {explained}");
+    }
+    for command in ["get", "history"] {
+        let missing = in_words(&node, &[command, "my spec"], "");
+        assert!(missing.code == 5 && missing.remarks.contains(&retired), "{missing:?}");
+    }
+    let history = in_words(&node, &["history", "my spec", "--retired"], "");
+    assert!(history.answers.ends_with("t-1  1 ref  by ci\n") && history.remarks.contains(&retired), "{history:?}");
+    assert_eq!(run(&node.url, &["explain", "nothing"]).code, 5);
+}
+
+#[test]
+fn a_reader_without_a_token_is_told_only_that_a_retired_artifact_is_not_found() {
+    let data = tempfile::tempdir().unwrap();
+    let node = Start::on(data.path()).arguments(&["--anon-projections", "acme"]).start().unwrap();
+    post(&node, &transition("spec", "t-1", "approved", &[]));
+    retire(&node, "spec");
+    let explained = run(&node.url, &["--token", "", "explain", "spec"]);
+    assert_eq!((explained.code, &explained.problem()["status"]), (5, &json!(404)));
+}
