@@ -11,6 +11,7 @@ use plimsoll_tests::node::{Node, OTHER_TOKEN, TOKEN, binary};
 use plimsoll_tests::trace::{pending, resolved, transition};
 use rusqlite::Connection;
 
+use super::order::at;
 use super::{node, post};
 
 /// The rows of both tables, as text.
@@ -23,7 +24,7 @@ fn rows(database: &Connection) -> Vec<String> {
         });
         row.unwrap().map(|row| row.unwrap().join(" ")).collect()
     };
-    [read("artifact_projections", 5), read("artifact_produced_refs", 7)].concat()
+    [read("artifact_projections", 6), read("artifact_produced_refs", 7)].concat()
 }
 
 fn status(database: &Connection, artifact: &str) -> Option<String> {
@@ -80,6 +81,46 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     let kinds: Vec<String> = rows(&database).into_iter().filter(|row| row.contains("acme/")).collect();
     assert!(kinds.len() == 2 && kinds.iter().all(|row| row.matches("Null").count() == 4), "{kinds:?}");
     assert!(accepted["updated_at"].as_str() > Some(&before));
+}
+
+fn occurred_at(database: &Connection, artifact: &str) -> Option<String> {
+    let query = "SELECT occurred_at FROM artifact_projections WHERE artifact_id = ?1";
+    database.query_row(query, [artifact], |row| row.get(0)).unwrap()
+}
+
+const JANUARY: &str = "2026-01-01T00:00:00.000000000+00:00";
+
+#[test]
+fn a_row_has_the_time_of_the_transition_that_gives_the_status() {
+    let (node, data) = node();
+    let file = data.path().join("mirror.db");
+    let database = Connection::open(&file).unwrap();
+    database.execute_batch(&run(&node.url, &["mirror", "--migration"]).answers).unwrap();
+    let times = || {
+        assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 2);
+        ["a", "b"].map(|artifact| occurred_at(&database, artifact))
+    };
+    post(&node, &at("2026-01-01T01:00:00+01:00", transition("a", "t-1", "draft", &[])));
+    post(&node, &at(JANUARY, transition("b", "t-2", "draft", &[])));
+    assert_eq!(times(), [JANUARY; 2].map(|time| Some(time.to_owned())));
+    post(&node, &transition("a", "t-3", "merged", &[]));
+    retire(&node, "b");
+    assert_eq!(times(), [None, None]);
+}
+
+#[test]
+fn a_file_of_an_earlier_release_gets_the_times_of_the_rows_that_it_has() {
+    let (node, data) = node();
+    let file = data.path().join("mirror.db");
+    post(&node, &at(JANUARY, transition("a", "t-1", "draft", &[])));
+    assert!(follow(&node.url, &file).line().is_some());
+    let database = Connection::open(&file).unwrap();
+    let earlier = "ALTER TABLE artifact_projections DROP COLUMN occurred_at;
+                   UPDATE plimsoll_mirror SET value = '1' WHERE name = 'migrations'";
+    database.execute_batch(earlier).unwrap();
+    assert!(follow(&node.url, &file).line().is_some());
+    assert_eq!(occurred_at(&database, "a").as_deref(), Some(JANUARY));
+    assert_eq!(run(&node.url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"], 0);
 }
 
 #[test]

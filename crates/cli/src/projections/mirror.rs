@@ -171,6 +171,7 @@ impl Mirror {
             let found = read(node, differing).await?;
             changed += self.database.write(&found, None)?;
             if page.next.is_none() {
+                self.database.set_filled()?;
                 return Ok(changed);
             }
             (query.page, after) = (page.next, last.unwrap_or(after));

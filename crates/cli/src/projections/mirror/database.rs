@@ -25,6 +25,9 @@ const MIGRATIONS: &str = "migrations";
 const POSITION: &str = "position";
 const READER: &str = "reader";
 
+/// Has a value from a migration until all rows have been read again: one with the current version may still lack the new column.
+const UNFILLED: &str = "unfilled";
+
 /// An artifact as it is now; `None` if it is retired.
 pub(super) type Found = (String, Option<Projection>);
 
@@ -43,12 +46,7 @@ impl Database {
         let connection = Connection::open(file).map_err(cannot)?;
         connection.busy_timeout(BUSY_MAX).map_err(cannot)?;
         let mut database = Self { connection, file: file.to_owned(), opened: None };
-        database.change(|transaction| {
-            transaction.execute_batch(OWN_TABLE)?;
-            let known = read(transaction, MIGRATIONS)?.and_then(|text| text.parse().ok()).unwrap_or_default();
-            transaction.execute_batch(&migrations::after(known))?;
-            note(transaction, MIGRATIONS, Some(&known.max(migrations::LATEST).to_string()))
-        })?;
+        database.change(migrate)?;
         database.opened = inode(file);
         Ok(database)
     }
@@ -61,6 +59,11 @@ impl Database {
     /// Notes where in the change feed the file is.
     pub(super) fn set_position(&mut self, position: Option<&str>) -> Result<(), Failure> {
         self.change(|transaction| note(transaction, POSITION, position))
+    }
+
+    /// Notes that all rows were compared with the store.
+    pub(super) fn set_filled(&mut self) -> Result<(), Failure> {
+        self.change(|transaction| note(transaction, UNFILLED, None))
     }
 
     /// Records the client that reads the store. Another client may see another tenant, whose changes were not followed.
@@ -78,7 +81,7 @@ impl Database {
         })
     }
 
-    /// The tokens of the artifacts after one, up to another one or the end. Retired ones have none.
+    /// The tokens of the artifacts after one, up to another one or the end. Retired ones have none, and rows to read again have an empty one.
     pub(super) fn tokens(
         &mut self,
         after: &str,
@@ -89,7 +92,12 @@ impl Database {
                 "SELECT artifact_id, committed_version FROM artifact_projections
                  WHERE artifact_id > ?1 AND (?2 IS NULL OR artifact_id <= ?2)",
             )?;
-            rows.query_map(params![after, up_to], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+            let is_unfilled = read(transaction, UNFILLED)?.is_some();
+            let usable = |token: String| if is_unfilled { String::new() } else { token };
+            rows.query_map(params![after, up_to], |row| {
+                Ok((row.get(0)?, row.get::<_, Option<String>>(1)?.map(usable)))
+            })?
+            .collect()
         })
     }
 
@@ -143,6 +151,22 @@ impl Database {
     }
 }
 
+fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    transaction.execute_batch(OWN_TABLE)?;
+    let known: usize = read(transaction, MIGRATIONS)?.and_then(|text| text.parse().ok()).unwrap_or_default();
+    if known >= migrations::LATEST {
+        return Ok(());
+    }
+    // The output of `--migration` may have been applied to the file, and SQLite cannot add a column only if it is missing.
+    let column = "SELECT count(*) FROM pragma_table_info('artifact_projections') WHERE name = 'occurred_at'";
+    let has_column: bool = transaction.query_row(column, [], |row| row.get(0))?;
+    let applied = if has_column { known.max(migrations::WITH_OCCURRED_AT) } else { known };
+    transaction.execute_batch(&migrations::after(applied))?;
+    note(transaction, UNFILLED, Some("occurred_at"))?;
+    note(transaction, POSITION, None)?;
+    note(transaction, MIGRATIONS, Some(&migrations::LATEST.to_string()))
+}
+
 fn inode(file: &Path) -> Option<(u64, u64)> {
     fs::metadata(file).ok().map(|metadata| (metadata.dev(), metadata.ino()))
 }
@@ -180,17 +204,18 @@ fn without_control(status: &str) -> String {
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
 // as users may add some of their own.
 fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<bool> {
-    let Projection { artifact_id, status, transition_id, committed_version, updated_at, produced_refs, .. } =
+    let Projection { artifact_id, status, transition_id, occurred_at, committed_version, updated_at, produced_refs } =
         projection;
     // The time and the node of a token have 52 bytes. The node that is read may be behind the one that was read before.
     let mut put = transaction.prepare_cached(
-        "INSERT INTO artifact_projections (artifact_id, status, transition_id, committed_version, updated_at)
-         VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO UPDATE SET
-         status = excluded.status, transition_id = excluded.transition_id,
+        "INSERT INTO artifact_projections (artifact_id, status, transition_id, committed_version, updated_at, occurred_at)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO UPDATE SET
+         status = excluded.status, transition_id = excluded.transition_id, occurred_at = excluded.occurred_at,
          committed_version = excluded.committed_version, updated_at = excluded.updated_at
          WHERE committed_version IS NULL OR substr(committed_version, 1, 52) <= substr(excluded.committed_version, 1, 52)",
     )?;
-    if put.execute(params![artifact_id, without_control(status), transition_id, committed_version, updated_at])? == 0 {
+    let status = without_control(status);
+    if put.execute(params![artifact_id, status, transition_id, committed_version, updated_at, occurred_at])? == 0 {
         return Ok(false);
     }
     forget_refs(transaction, artifact_id)?;
@@ -226,7 +251,7 @@ fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<boo
     let time = updated_at.as_deref().and_then(UnixNanos::parse);
     let after = time.map(|time| UnixNanos::new(time.get() + 1).to_text());
     transaction.execute(
-        "UPDATE artifact_projections SET status = NULL, committed_version = NULL, updated_at = ?2
+        "UPDATE artifact_projections SET status = NULL, occurred_at = NULL, committed_version = NULL, updated_at = ?2
          WHERE artifact_id = ?1",
         params![artifact, after],
     )?;

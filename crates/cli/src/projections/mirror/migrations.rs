@@ -1,7 +1,9 @@
 //! The SQL that makes the tables. A migration that was released stays as it is: databases have it already.
 
 /// Each is for who has all before it.
-const MIGRATIONS: [&str; 1] = ["\
+const MIGRATIONS: [&str; 2] = [TABLES, OCCURRED_AT];
+
+const TABLES: &str = "\
 -- An artifact that is retired has a row without a status.
 CREATE TABLE IF NOT EXISTS artifact_projections (
   artifact_id TEXT NOT NULL PRIMARY KEY,
@@ -21,7 +23,15 @@ CREATE TABLE IF NOT EXISTS artifact_produced_refs (
   created_at TEXT,
   PRIMARY KEY (artifact_id, target_repo, idempotency_key)
 );
-"];
+";
+
+const OCCURRED_AT: &str = "\
+-- When the transition that set the status happened, if its writer gave a time.
+ALTER TABLE artifact_projections ADD COLUMN occurred_at TEXT;
+";
+
+/// The number of the migration that adds `occurred_at`.
+pub(super) const WITH_OCCURRED_AT: usize = 2;
 
 /// How many there are.
 pub(super) const LATEST: usize = MIGRATIONS.len();
