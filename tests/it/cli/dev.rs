@@ -104,9 +104,10 @@ fn the_tour_runs_and_the_curl_commands_it_prints_work() {
     assert!(printed.contains("skipped, because git is not installed"), "{printed}");
     let answers: Vec<_> =
         printed.lines().filter_map(|line| line.strip_prefix("   ")?.split_once("  ")?.0.parse::<u16>().ok()).collect();
-    assert_eq!(answers, [201, 200, 409, 200], "{printed}");
+    assert_eq!(answers, [201, 200, 409, 200, 201, 200], "{printed}");
     assert!(printed.contains("848 transitions accepted") && printed.contains("unknown-pending-ref"), "{printed}");
-    for step in 1..=7 {
+    assert!(printed.contains("an hour ago: superseded") && printed.contains("the status is in_review"), "{printed}");
+    for step in 1..=8 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
     }
     for side in ["eu us     approved ", "ap        changes_requested "] {
@@ -133,10 +134,10 @@ fn a_program_reads_the_show_line_by_line() {
     let engines: Vec<&Value> = lines[0]["nodes"].as_array().unwrap().iter().map(|node| &node["engine"]).collect();
     assert_eq!(engines, ["fjall", "fjall", "sled"]);
     assert_eq!(lines[1]["imported"], json!({"accepted": 848, "repeated": 0}));
-    assert_eq!(answers(&lines), [201, 200, 409, 200]);
+    assert_eq!(answers(&lines), [201, 200, 409, 200, 201, 200]);
     assert_eq!(tokens(&lines), [1, 2, 1], "one state, then two while a node is cut off, then one");
     let healed = lines.iter().rfind(|line| line["equal"].is_object()).expect("it tells that they are equal");
-    assert_eq!(healed["equal"]["facts"], 848 + 3);
+    assert_eq!(healed["equal"]["facts"], 848 + 4);
     let states = || dev.urls().into_iter().map(|url| dev.status(&url)["digest"].to_string()).collect::<BTreeSet<_>>();
     dev.until("the nodes are equal", || states().len() == 1);
     let validation = lines.iter().find(|line| line["shows"] == "validation").unwrap();
@@ -206,7 +207,7 @@ fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
 fn the_tour_runs_on_a_single_node() {
     let dev = Dev::start(&["--output", "json", "--nodes", "1"]);
     let lines = dev.lines();
-    assert_eq!((answers(&lines), tokens(&lines), dev.urls().len()), (vec![201, 200, 409, 200], vec![], 1));
+    assert_eq!((answers(&lines), tokens(&lines), dev.urls().len()), (vec![201, 200, 409, 200, 201, 200], vec![], 1));
     assert_eq!(dev.status(&dev.urls()[0])["members"], json!([]));
     dev.ends_with("INT");
 }
@@ -218,7 +219,7 @@ fn a_data_directory_is_reused_and_refuses_a_smaller_node_count() {
     let again = Dev::kept(data.path(), "2");
     let lines = again.lines();
     assert_eq!(lines[1]["imported"], json!({"accepted": 0, "repeated": 848}));
-    assert_eq!((answers(&lines), tokens(&lines)), (vec![201, 200, 409, 200], vec![1, 2, 1]));
+    assert_eq!((answers(&lines), tokens(&lines)), (vec![201, 200, 409, 200, 201, 200], vec![1, 2, 1]));
     again.ends_with("INT");
     let refused = run(NOWHERE, &["dev", "--listen", "127.0.0.1:0", "--nodes", "1", "--data-dir", text(data.path())]);
     assert_eq!(refused.code, 2, "{refused:?}");

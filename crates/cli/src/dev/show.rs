@@ -1,6 +1,7 @@
 //! The demo: shows requests and responses, with real clients and real nodes.
 
 mod backport;
+mod late_post;
 mod ledger;
 mod package;
 mod partition;
@@ -68,6 +69,9 @@ impl<'a> Stage<'a> {
         self.show_one_node(&opened).await?;
         if self.sites.len() > 1 {
             self.show_each_node(&opened.transition_id).await?;
+        }
+        self.show_late_post(&opened.transition_id).await?;
+        if self.sites.len() > 1 {
             self.show_partition(&opened.transition_id).await?;
         }
         if self.sites.len() >= LEDGER_NODES_MIN {

@@ -50,7 +50,7 @@ impl Stage<'_> {
         });
         self.say(&value, || {
             format!(
-                "6. Kill the leader of the ledger, {leader_region}. The other two nodes are a quorum, and elect a new one.\n   \
+                "7. Kill the leader of the ledger, {leader_region}. The other two nodes are a quorum, and elect a new one.\n   \
                  {after} ms later {other} has changed the directive {DIRECTIVE}. Its revision {revision}, from {first}, is intact."
             )
         })?;

@@ -40,7 +40,7 @@ impl Stage<'_> {
         });
         self.say(&value, || {
             format!(
-                "7. Push a folder as a package in {first_region}, and kill that node.\n   \
+                "8. Push a folder as a package in {first_region}, and kill that node.\n   \
                  {after} ms later {other} has pulled its {files} files, and checked their digests."
             )
         })?;

@@ -13,7 +13,7 @@ impl Stage<'_> {
         let (region, cut) = (self.last().region.clone(), self.last().client.clone());
         cut.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
         together::parted(&self.sites).await?;
-        self.heading(&format!("2. Cut {region} off, and post on each side. Both sides accept the write."))?;
+        self.heading(&format!("3. Cut {region} off, and post on each side. Both sides accept the write."))?;
         let sides = [(format!("{show}-here"), "approved"), (format!("{show}-there"), "changes_requested")];
         post(self.first(), &sides[0]).await?;
         post(self.last(), &sides[1]).await?;
@@ -23,7 +23,7 @@ impl Stage<'_> {
         let equal = together::equal(&self.sites).await?;
         let after = equal.after.as_millis();
         self.heading(&format!(
-            "3. Reconnect it. {after} ms later the last writer has won, and the history has both writes."
+            "4. Reconnect it. {after} ms later the last writer has won, and the history has both writes."
         ))?;
         let rows = self.rows(|_| &sides[0].0).await?;
         self.say_rows("one version after the partition", &rows, Some(&equal))

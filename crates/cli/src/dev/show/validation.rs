@@ -15,7 +15,7 @@ use crate::dev::repository::{QUEUE, Repository, TEST_FILE};
 use crate::failure::Failure;
 use crate::printer::table::short;
 
-const TITLE: &str = "4. Validate a branch after each merge.";
+const TITLE: &str = "5. Validate a branch after each merge.";
 
 /// The pause between two runs of the worker.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -19,7 +19,7 @@ use crate::packages::{PushArguments, push_folder};
 use crate::printer::{Format, Printer};
 use crate::whereabouts::text;
 
-const TITLE: &str = "5. Where is my change?";
+const TITLE: &str = "6. Where is my change?";
 
 /// The title of the directive, and of the commit.
 const CHANGE: &str = "Bring back the six-digit login code";
