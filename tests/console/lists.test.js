@@ -46,3 +46,14 @@ test("an old revision and a directive of a later page are in the tree", async ()
   assert.deepEqual(await tab.locator("#part > li > a").allInnerTexts(), ["z"]);
   await tab.close();
 });
+
+test("the latest changes name their authors, and a retirement leads to the retired artifact", async () => {
+  await node.post("specs/kept", "draft");
+  await node.post("specs/dropped", "approved");
+  await node.call("DELETE", "/projections/specs%2Fdropped");
+  const tab = await open(browser, node);
+  await shows(tab, ["specs/kept draft by ops", "specs/dropped was retired by ops"], "#lately");
+  await follow(tab, "specs/dropped");
+  await shows(tab, [/Retired .* ago by ops/, "plimsoll undelete specs/dropped", "approved by ops"]);
+  await tab.close();
+});

@@ -32,7 +32,7 @@ test("another node shows the same, also without the script", async () => {
   const plain = await open(browser, ap, "/console", { javaScriptEnabled: false });
   for (const [address, ...texts] of Object.values(views(story))) {
     await plain.goto(ap.url + address);
-    if (address.startsWith("/console/artifact?id=specs")) await follow("Ask the other regions", plain);
+    if (address === "/console/artifact?id=specs/watch") await follow("Ask the other regions", plain);
     await shows(plain, texts.at(-1));
   }
   await plain.close();

@@ -118,6 +118,11 @@ test("open projections need no sign-in, and the rest does", async () => {
   const tab = await newTab(browser);
   await tab.goto(`${own.url}/console/artifacts`);
   await shows(tab, "spec-login");
+  await tab.goto(`${own.url}/console/artifact?id=spec-login`);
+  await shows(tab, "History");
+  assert.doesNotMatch(await tab.innerText("main"), /by ops/);
+  await own.call("DELETE", "/projections/spec-login");
+  await shows(tab, "There is no such artifact");
   await tab.getByRole("link", { name: "Directives" }).click();
   await shows(tab, "Sign in", "h1");
   await tab.close();

@@ -6,6 +6,8 @@ export const SCRIPT = `<img src=x onerror=alert(1)>"'&amp;`;
 export const NAMES = ["specs/оплата/повторная-попытка", "specs/تسجيل الدخول", "specs/支払いの再試行", "..", "changes"];
 export const LONG_NAME = `specs/${"generated-from-a-ticket".repeat(10)}`;
 
+const RETIRED = "specs/it's retired";
+
 export const pullRequest = (number) => `https://github.com/acme/web/pull/${number}`;
 
 export function refs(number, key = `ref-${number}`) {
@@ -37,6 +39,21 @@ async function track(node, artifact, number) {
   await node.post(artifact, "approved", resolved);
 }
 
+/** An artifact whose posts come out of order, and one that is retired. */
+async function outOfOrder(node) {
+  const { pending, resolved } = refs(30);
+  const post = (fields) => {
+    const transition = { artifact_id: "specs/late", transition_id: crypto.randomUUID(), produced_refs: [], ...fields };
+    return node.call("POST", "/projections/transitions", transition);
+  };
+  const hoursAgo = (hours) => new Date(Date.now() - hours * 3_600_000).toISOString();
+  await post({ status: "approved", occurred_at: hoursAgo(2.2) });
+  await post({ status: "in_review", occurred_at: hoursAgo(5.2), produced_refs: [pending] });
+  await post({ produced_refs: [resolved] });
+  await track(node, RETIRED, 31);
+  await node.call("DELETE", `/projections/${encodeURIComponent(RETIRED)}`);
+}
+
 async function directives([eu, us, ap]) {
   const id = "queues/build-budget";
   const title = "Each queue has its own build budget";
@@ -62,6 +79,7 @@ export async function tell() {
   await track(eu, "specs/budget-setting", 5);
   await track(eu, "specs/watch", 2);
   await track(eu, "specs/watch", 3);
+  await outOfOrder(us);
 
   const first = await cluster.merge("Give queues a build budget (#1)", "green");
   const files = { "index.html": "<h1>Log in</h1>", [`docs/${SCRIPT}.txt`]: "as it is" };
@@ -108,6 +126,17 @@ export function views({ site, red }) {
     artifacts: ["/console/artifacts", ...NAMES, LONG_NAME, SCRIPT],
     "artifacts-none": ["/console/artifacts?status=approved&search=login", "No artifact matches"],
     artifact: ["/console/artifact?id=specs/watch", "approved, with acme/web#3", "the same"],
+    "artifact-late": [
+      "/console/artifact?id=specs/late",
+      "approved, 2 h ago in us",
+      /Callback, with acme\/web#30 by ops.*2 h ago.*approved posted .* by ops.*5 h ago.*in_review/,
+    ],
+    "artifact-retired": [
+      `/console/artifact?id=${encodeURIComponent(RETIRED)}`,
+      /Retired .* ago in us by ops/,
+      `plimsoll undelete -- 'specs/it'\\''s retired'`,
+      "approved, with acme/web#31 by ops",
+    ],
     "artifact-none": ["/console/artifact?id=nothing", "There is no such artifact"],
     replicas: ["/console/replicas?id=specs/watch", "the same"],
     directives: ["/console/directives", "queues/", "requests/"],

@@ -78,6 +78,11 @@ pub(super) fn link(url: &Url, name: &str) -> Markup {
     html! { a href=(url) { bdi { (name) } } }
 }
 
+/// ` by ci`, after a fact whose author is known.
+pub(super) fn author(name: Option<&str>) -> Markup {
+    html! { @if let Some(name) = name { span.soft { " by " bdi { (name) } } } }
+}
+
 /// A link to an address that a user gave; only its text, unless that is on the web.
 pub(super) fn external(url: &str, text: &str) -> Markup {
     html! { @if links::is_web(url) { a href=(url) { bdi { (text) } } } @else { bdi { (text) } } }

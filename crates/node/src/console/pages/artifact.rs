@@ -1,10 +1,10 @@
-//! One artifact: its conflicts, its pull requests, and its history.
+//! One artifact: its conflicts, its pull requests, and its history. Of a retired one, its retirement and its history.
 
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryEntry, HistoryPage, ProducedRef, Projection};
+use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryEntry, HistoryPage, ProducedRef, Projection, Retirement};
 
 use crate::console::api::Read;
 use crate::console::context::{Context, time_of};
@@ -25,44 +25,22 @@ pub(super) fn api_url(id: &str) -> Url {
 
 pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let api = &context.api;
-    let Some(artifact) = api.find::<Projection>(api_url(id)).await? else {
-        let help = html! {
-            "It was never posted, was retired, or has not arrived from another region yet. "
-            a href=(links::ARTIFACTS) { "Look through the artifacts" }
-        };
-        return Ok(Page::not_found(id, "There is no such artifact at this node.", &help));
-    };
-    let history =
-        api_url(id).path("/transitions").with("limit", HISTORY_ROWS).with_some("page", context.query.get("page"));
-    let history: HistoryPage = api.get(history).await?;
+    let Some(artifact) = api.find::<Projection>(api_url(id)).await? else { return absent(context, id).await };
+    let history: HistoryPage = api.get(history_url(context, id)).await?;
     let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
-    let decided =
-        history.items.iter().find(|entry| entry.transition_id == artifact.transition_id).map(|entry| &entry.stamp);
+    let decided = history.items.iter().find(|entry| entry.transition_id == artifact.transition_id);
     let main = html! {
-        header.head {
-            p.soft { a href=(links::ARTIFACTS) { "Artifacts" } }
-            h1 { bdi { (id) } }
-            p.lead {
-                bdi { (artifact.status) }
-                @if let Some((stamp, time)) = decided.and_then(|stamp| Some((stamp, time_of(stamp)?))) {
-                    ", " (context.ago(&time))
-                    @if let Some(region) = context.region_of(stamp).filter(|_| !context.nodes.members.is_empty()) { " in " (region) }
-                }
+        (head(id, &html! {
+            bdi { (artifact.status) }
+            @if let Some((entry, time)) = decided.and_then(|entry| Some((entry, happened_at(entry)?))) {
+                ", " (context.ago(&time)) (region(context, &entry.stamp))
             }
-        }
+        }))
         ol.rows {
             @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
             @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact.produced_refs)) } }
-            li #history {
-                h2.what { "History" }
-                ol.lines {
-                    @for entry in &history.items { (history_row(context, entry)) }
-                    @if let Some(next) = &history.next {
-                        li { span.fact { a href=(links::artifact(id).with("page", next)) rel="next" { "Older transitions" } } }
-                    }
-                }
-            }
+            (history_rows(context, id, &history))
             @if !context.nodes.members.is_empty() {
                 @let replicas = Url::new(links::REPLICAS).with("id", id);
                 li #regions {
@@ -73,6 +51,61 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
         }
     };
     Ok(Page::new(id, main))
+}
+
+fn history_url(context: &Context, id: &str) -> Url {
+    api_url(id).path("/transitions").with("limit", HISTORY_ROWS).with_some("page", context.query.get("page"))
+}
+
+fn head(id: &str, lead: &Markup) -> Markup {
+    html! { header.head { p.soft { a href=(links::ARTIFACTS) { "Artifacts" } } h1 { bdi { (id) } } p.lead { (lead) } } }
+}
+
+/// ` in eu`, in a cluster.
+fn region(context: &Context, stamp: &str) -> Markup {
+    html! { @if let Some(region) = context.region_of(stamp).filter(|_| !context.nodes.members.is_empty()) { " in " (region) } }
+}
+
+/// The page of an artifact that is not projected. Only visitors with an API token learn that it is retired.
+async fn absent(context: &Context, id: &str) -> Read<Page> {
+    let (history, causes) = match context.api.find::<HistoryPage>(history_url(context, id).with("retired", true)).await
+    {
+        Err(problem) if problem.status == 401 => (None, "It was never posted, was retired, or has not arrived"),
+        history => (history?, "It was never posted, or has not arrived"),
+    };
+    if let Some(history @ HistoryPage { retirement: Some(retirement), .. }) = &history {
+        return Ok(retired(context, retirement, history));
+    }
+    let help =
+        html! { (causes) " from another region yet. " a href=(links::ARTIFACTS) { "Look through the artifacts" } };
+    Ok(Page::not_found(id, "There is no such artifact at this node.", &help))
+}
+
+fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Page {
+    let Retirement { artifact_id: id, retired_at, stamp, author } = retirement;
+    let main = html! {
+        (head(id, &html! {
+            "Retired " (context.ago(retired_at)) (region(context, stamp))
+            @if let Some(author) = author { " by " bdi { (author) } }
+        }))
+        ol.rows {
+            @if history.items.is_empty() {
+                li #history { h2.what { "History" } p.fact { "Its transitions are purged. A new transition brings it back." } }
+            } @else {
+                li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(&undelete(id), "the command")) } }
+                (history_rows(context, id, history))
+            }
+        }
+    };
+    Page::new(id, main)
+}
+
+/// The command is pasted into a shell, so the id is one word whatever it contains, and never an option.
+fn undelete(id: &str) -> String {
+    if id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) && !id.starts_with('-') {
+        return format!("plimsoll undelete {id}");
+    }
+    format!("plimsoll undelete -- '{}'", id.replace('\'', r"'\''"))
 }
 
 /// Pending ones first, and then the newest.
@@ -108,18 +141,40 @@ fn disputed(produced: &ProducedRef) -> Markup {
     if let ProducedRef::Resolved { url, .. } = produced { parts::at_forge(url) } else { produced_ref(produced) }
 }
 
+fn history_rows(context: &Context, id: &str, history: &HistoryPage) -> Markup {
+    html! {
+        li #history {
+            h2.what { "History" }
+            ol.lines {
+                @for entry in &history.items { (history_row(context, entry)) }
+                @if let Some(next) = &history.next {
+                    li { span.fact { a href=(links::artifact(id).with("page", next)) rel="next" { "Older transitions" } } }
+                }
+            }
+        }
+    }
+}
+
+/// The time by which the history is sorted.
+fn happened_at(entry: &HistoryEntry) -> Option<String> {
+    entry.occurred_at.clone().or_else(|| time_of(&entry.stamp))
+}
+
 fn history_row(context: &Context, entry: &HistoryEntry) -> Markup {
     let refs = &entry.produced_refs;
+    let posted_at = entry.occurred_at.as_ref().and_then(|_| time_of(&entry.stamp));
     html! {
         li data-key=(entry.stamp) {
-            (context.stamped(&entry.stamp))
+            (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp)))
             span.fact {
-                b { bdi { (entry.status) } }
+                @if entry.callback { "Callback" } @else { b { bdi { (entry.status) } } }
                 @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() {
                     @if place == 0 { ", with " } @else { ", " }
                     (produced_ref(produced))
                 }
                 @if refs.len() > REFS_IN_ROW_MAX { " and " (refs.len() - REFS_IN_ROW_MAX) " more" }
+                @if let Some(time) = &posted_at { span.soft { " posted " (context.ago(time)) } }
+                (parts::author(entry.author.as_deref()))
             }
         }
     }

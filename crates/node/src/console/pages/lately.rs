@@ -17,6 +17,7 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
                 @if let Some(url) = &item.pr_url { ", with " (parts::pull_request(url)) }
             },
         ),
+        ActivityKind::Retirement => ("Artifact", html! { (parts::link(&links::artifact(name), name)) " was retired" }),
         ActivityKind::Directive => (
             "Directive",
             html! {
@@ -47,5 +48,10 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
         ),
         _ => ("Deployment", html! { (parts::link(&links::environment(name), name)) " runs " (parts::subject(title)) }),
     };
-    html! { li { span.what { (what) } " " (context.when(Some(&item.at), item.region.as_deref())) p.fact { (fact) } } }
+    html! {
+        li {
+            span.what { (what) } " " (context.when(Some(&item.at), item.region.as_deref()))
+            p.fact { (fact) (parts::author(item.author.as_deref())) }
+        }
+    }
 }
