@@ -7,12 +7,17 @@ import { isJson, Nodes, type Options } from "./nodes.js";
 import { isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
+export type Accepted = Schemas["Accepted"];
 export type ComparedChange = Schemas["ComparedChange"];
 export type Comparison = Schemas["Comparison"];
 export type Cursor = Schemas["Cursor"];
+export type HistoryEntry = Schemas["HistoryEntry"];
+export type HistoryPage = Schemas["HistoryPage"];
 export type NearestGreen = Schemas["NearestGreen"];
+export type NewTransition = Schemas["NewTransition"];
 export type Projection = Schemas["Projection"];
 export type Repository = Schemas["Repository"];
+export type Retirement = Schemas["Retirement"];
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
 export type WhereStep = Schemas["WhereStep"];
@@ -130,6 +135,31 @@ export class Plimsoll {
   projection(artifact: string, signal?: AbortSignal): Promise<Projection | null> {
     const query = { artifact_id: artifact };
     return orNull(this.get("/projection", { query, ...(signal && { signal }) }));
+  }
+
+  /**
+   * A page of an artifact's transitions, the one that happened last first; `null` if it is not projected. With `retired`, a retired
+   * artifact has a page too: its `retirement`, and the transitions that are not purged yet.
+   */
+  history(
+    artifact: string,
+    options: { retired?: boolean; limit?: number; page?: string } = {},
+    signal?: AbortSignal,
+  ): Promise<HistoryPage | null> {
+    const query = { ...options, artifact_id: artifact };
+    return orNull(this.get("/projection/transitions", { query, ...(signal && { signal }) }));
+  }
+
+  /** All artifacts that are retired: since a time in RFC 3339, and by the API token with a name, if these are given. */
+  async retirements(filter: { since?: string; author?: string } = {}, signal?: AbortSignal): Promise<Retirement[]> {
+    const all: Retirement[] = [];
+    const query: typeof filter & { limit: number; page?: string } = { ...filter, limit: 1_000 };
+    for (;;) {
+      const { items, next } = await this.get("/retirements", { query, ...(signal && { signal }) });
+      all.push(...items);
+      if (!next) return all;
+      query.page = next;
+    }
   }
 
   /** The tokens of many artifacts; `null` for those that are not projected. */

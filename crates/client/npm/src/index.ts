@@ -3,15 +3,20 @@
 export type { Data, Method, PathOf } from "./call.js";
 export type { Followed, FollowOptions } from "./changes.js";
 export {
+  type Accepted,
   type Answer,
   type ComparedChange,
   type Comparison,
   type Cursor,
   type Evidence,
+  type HistoryEntry,
+  type HistoryPage,
   type NearestGreen,
+  type NewTransition,
   Plimsoll,
   type Projection,
   type Repository,
+  type Retirement,
   type StaleHistory,
   type TokenAndTime,
   type Whereabouts,

@@ -55,6 +55,60 @@ test("what is not projected is told from what is no route", async () => {
   });
 });
 
+test("a late transition is superseded, and a callback changes no status", async () => {
+  const post = (body) => plimsoll.post("/projections/transitions", { body });
+  const ref = { target_repo: "acme/web", idempotency_key: "k" };
+  const newer = await post({ ...transition("late", "approved").body, occurred_at: "2026-02-01T00:00:00Z" });
+  const produced_refs = [{ kind: "pending", ...ref }];
+  const older = await post({ ...transition("late").body, produced_refs, occurred_at: "2026-01-01T00:00:00Z" });
+  assert.deepEqual([newer.superseded, older.superseded], [undefined, true]);
+  const resolution = { number: 96, url: "https://forge.example/96", created_at: "2026-01-01T00:00:01Z" };
+  const resolved = { kind: "resolved", ...ref, ...resolution };
+  await post({ artifact_id: "late", transition_id: "late-callback", produced_refs: [resolved] });
+  const projection = await plimsoll.projection("late");
+  assert.deepEqual([projection.status, projection.produced_refs], ["approved", [resolved]]);
+  assert.match(projection.occurred_at, /^2026-02-01T/);
+  assert.deepEqual(
+    (await plimsoll.history("late")).items.map(({ status, callback }) => [status, callback]),
+    [
+      ["approved", true],
+      ["approved", undefined],
+      ["in_review", undefined],
+    ],
+  );
+});
+
+test("a retired artifact is listed, and its history can be read", async () => {
+  for (const artifact_id of ["retired/earlier", "retired/later"]) {
+    await plimsoll.post("/projections/transitions", transition(artifact_id));
+    await plimsoll.delete("/projections/{artifact_id}", { path: { artifact_id } });
+  }
+  assert.equal(await plimsoll.history("retired/later"), null);
+  assert.equal(await plimsoll.history("none", { retired: true }), null);
+  const { items, retirement } = await plimsoll.history("retired/later", { retired: true });
+  assert.deepEqual([items.length, items[0].status], [1, "in_review"]);
+  const { retired_at: since, author } = retirement;
+  assert.deepEqual(await plimsoll.retirements({ since, author }), [retirement]);
+  assert.deepEqual(await plimsoll.retirements({ author: "another" }), []);
+});
+
+test("a time that is ahead of the node's clock is posted again when the node says so", async () => {
+  const soon = (ms) => ({
+    body: { ...transition("ahead").body, occurred_at: new Date(Date.now() + ms).toISOString() },
+  });
+  const statuses = [];
+  const counting = async (url, request) => {
+    const response = await fetch(url, request);
+    statuses.push(response.status);
+    return response;
+  };
+  const client = new Plimsoll({ endpoints: node.url, token: TOKEN, fetch: counting, patienceMs: 20_000 });
+  await client.post("/projections/transitions", soon(5_000));
+  assert.deepEqual(statuses, [503, 201]);
+  const beyondPatience = client.post("/projections/transitions", soon(55_000));
+  await assert.rejects(beyondPatience, (error) => isProblem(error, "ahead-of-clock"));
+});
+
 test("a node without a repository follows none", async () => {
   assert.deepEqual(await plimsoll.repositories(), []);
   await assert.rejects(plimsoll.compare({ from: "production" }), /no repository is followed/);

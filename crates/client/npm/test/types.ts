@@ -1,6 +1,6 @@
 // What has to compile, and what must not.
 
-import { isProblem, Plimsoll, type Problem } from "@plimsoll/client";
+import { type components, isProblem, type NewTransition, Plimsoll, type Problem } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { type QueryClient, QueryObserver } from "@tanstack/query-core";
 
@@ -21,6 +21,18 @@ export async function calls(): Promise<void> {
   // @ts-expect-error A field is missing.
   await plimsoll.post("/projections/transitions", { body: { artifact_id: "a" } });
   console.log(status, file, nothing);
+}
+
+export async function transitions(released: components["schemas"]["PostTransition"]): Promise<void> {
+  const status: string = released.status;
+  const late: NewTransition = { ...released, occurred_at: "2026-04-22T18:04:11Z" };
+  const callback: NewTransition = { artifact_id: "a", transition_id: "t", produced_refs: [] };
+  for (const body of [released, late, callback]) {
+    const superseded: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).superseded;
+    console.log(status, superseded);
+  }
+  const page = await plimsoll.history("a", { retired: true });
+  console.log(page?.retirement?.author, page?.items[0]?.callback, (await plimsoll.retirements())[0]?.retired_at);
 }
 
 export function problems(error: unknown, problem: Problem): number {
