@@ -112,9 +112,12 @@ fn the_activity_has_the_latest_change_of_each_thing_of_its_tenant() {
     node.post(&transition("a", "again", "approved", &[]));
     assert_eq!(node.send("DELETE", "/projections/gone", &[], &[]).status / 100, 2);
     let activity = |query: &str| fields(&node.get(&format!("/activity{query}")).json()["items"], &["name", "state"]);
-    assert_eq!(activity(""), ["a approved", "https://github.com/acme/web/pull/7 merged", "login frozen", "b draft"]);
-    assert_eq!(activity("?limit=1"), ["a approved"]);
-    assert_eq!(activity("?limit=2"), ["a approved", "https://github.com/acme/web/pull/7 merged"]);
+    let all = ["gone retired", "a approved", "https://github.com/acme/web/pull/7 merged", "login frozen", "b draft"];
+    assert_eq!(activity(""), all);
+    for limit in 1..=3 {
+        assert_eq!(activity(&format!("?limit={limit}")), all[..limit]);
+    }
+    assert_eq!(fields(&node.get("/activity?limit=2").json()["items"], &["kind"]), ["retirement", "artifact"]);
     assert_eq!(node.get("/statuses").json()["items"], json!(["approved", "draft"]));
     for path in ["/activity", "/statuses", "/conflicts", "/producers"] {
         assert_eq!(get_as(&node, OTHER_TOKEN, path)["items"], json!([]), "{path}");
