@@ -2,6 +2,7 @@
 //!
 //! Nodes read history and move refs through [`Repository`], which [`Git`] and [`FakeRepository`] implement. They follow a whole
 //! repository through [`Upstream`], which [`GitUpstream`] and the same fake implement. Workers build in a [`Checkout`].
+//! `plimsoll track` reads the [`FileLog`] of a clone.
 //!
 //! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
 
@@ -10,6 +11,7 @@ mod checkout;
 mod command;
 mod commit_stream;
 mod fake;
+mod file_log;
 mod files;
 mod full_mirror;
 mod history;
@@ -27,6 +29,7 @@ pub use bare_mirror::Git;
 pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
+pub use file_log::{BlobId, FileChange, FileCommit, FileLog};
 pub use full_mirror::GitUpstream;
 pub use local_clone::{LocalClone, checked_out_at, clone_at};
 pub use repository::{Repository, ScmError};
