@@ -15,7 +15,7 @@ use crate::cluster::{ledger, members, tls};
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
-use crate::projections::{explain, export, import, mirror, post, read, undelete, watch};
+use crate::projections::{explain, export, import, mirror, post, read, track, undelete, watch};
 use crate::validation::{self, ValidationCommand};
 use crate::{
     backup, bench, comparison, dev, directives, environments, migrate, packages, repositories, serve, whereabouts,
@@ -95,6 +95,7 @@ pub(crate) async fn ask(
         DataCommand::Environment(arguments) => environments::run(client, arguments, printer).await,
         DataCommand::Post(post) => post::post(client, post, printer).await,
         DataCommand::Import(import) => import::import(client, import, global.token(), printer).await,
+        DataCommand::Track(arguments) => track::track(client, arguments, printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         DataCommand::History(arguments) => read::history(client, arguments, printer).await,

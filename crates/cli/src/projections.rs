@@ -10,5 +10,6 @@ pub(crate) mod read;
 mod retired;
 #[cfg(test)]
 mod tests;
+pub(crate) mod track;
 pub(crate) mod undelete;
 pub(crate) mod watch;

@@ -14,6 +14,7 @@ use crate::projections::arguments::{
     CursorArguments, HistoryArguments, ImportArguments, PostArguments, UndeleteArguments,
 };
 use crate::projections::mirror::MirrorArguments;
+use crate::projections::track::TrackArguments;
 use crate::validation::ValidationCommand;
 use crate::whereabouts::WhereArguments;
 
@@ -88,6 +89,19 @@ Examples:
   $ plimsoll environment eu-production --history --limit 3
   $ plimsoll environment preview-7 --delete")]
     Environment(EnvironmentArguments),
+    /// Post the statuses of documents in git, such as ADRs, RFCs or specs
+    ///
+    /// Each file is an artifact, named by its path without the extension. Each commit that changes its status is a transition, with the
+    /// time of the commit. The status is the first field, heading or table row near the top that is named Status. A deleted file gets the
+    /// status removed.
+    ///
+    /// The command keeps no state: run it at any time, also twice at once. The exit code is 1 if files were skipped.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll track 'docs/adr/*.md'
+  146 artifacts, 305 transitions, 2 new
+  $ plimsoll track --repository ../web --prefix web/ 'rfcs/*.md' 'specs/**/spec.yaml'")]
+    Track(TrackArguments),
     /// Post a transition: the new status of an artifact
     ///
     /// It is safe to post the same transition again, also at another node. A node recognises its `transition_id` while the artifact

@@ -15,7 +15,10 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Changes and environments", &["where", "compare", "repositories", "deployed", "environments", "environment"]),
     (
         "Statuses",
-        &["post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete", "import", "mirror"],
+        &[
+            "track", "post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete", "import",
+            "mirror",
+        ],
     ),
     ("Directives", &["directive"]),
     ("Packages", &["push", "pull", "packages", "package", "manifest"]),
