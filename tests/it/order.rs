@@ -250,14 +250,17 @@ fn the_history_of_a_retired_artifact_tells_who_retired_it_and_what_that_hid() {
     assert_eq!(node.get("/projections/never/transitions?retired=true").status, 404);
 
     let listed = |query: &str| node.get(&format!("/retirements{query}")).json()["items"].clone();
-    assert_eq!(
-        [&listed("")[0]["artifact_id"], &listed("")[1], &listed("")[2]],
-        [&json!("earlier"), &retirement, &Value::Null]
-    );
+    let all = listed("");
+    assert_eq!([&all[0]["artifact_id"], &all[0]["revived"]], [&json!("back"), &json!(true)]);
+    assert_eq!([&all[1]["artifact_id"], &all[2], &all[3]], [&json!("earlier"), &retirement, &Value::Null]);
     let since = format!("?since={}", retirement["retired_at"].as_str().unwrap().replace('+', "%2B"));
     assert_eq!([listed("?author=legion"), listed(&since)], [json!([retirement]), json!([retirement])]);
     let latest = &node.get("/activity").json()["items"][0];
     assert_eq!([&latest["kind"], &latest["name"], &latest["author"]], ["retirement", "spec", "legion"]);
+
+    node.post(&transition("spec", "third-life", "new", &[]));
+    assert_eq!(history(&node, "&retired=true", "status"), json!(["new"]));
+    assert_eq!(history(&node, "&hidden=true", "status"), json!(["c", "b", "a"]));
 }
 
 #[test]

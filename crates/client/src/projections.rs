@@ -116,14 +116,27 @@ impl Client {
     /// # Errors
     /// As of [`Client::projection`].
     pub async fn history_even_if_retired(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
+        self.history_with("retired", artifact_id, query).await
+    }
+
+    /// Like [`Client::history_even_if_retired`], where an artifact that has come back is also answered with its latest
+    /// `retirement`, and the transitions which that has hidden.
+    ///
+    /// # Errors
+    /// As of [`Client::projection`].
+    pub async fn hidden_history(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
+        self.history_with("hidden", artifact_id, query).await
+    }
+
+    async fn history_with(&self, switch: &str, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
         let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
         path.push_str("/transitions");
-        push_query(&mut path, "retired", "true");
+        push_query(&mut path, switch, "true");
         query.push_to(&mut path);
         self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
 
-    /// A page of the retired artifacts, by id. `since`, in RFC 3339, leaves out earlier retirements, and `author` those
+    /// A page of the latest retirement of each artifact, by id. `since`, in RFC 3339, leaves out earlier retirements, and `author` those
     /// by other API tokens.
     ///
     /// # Errors

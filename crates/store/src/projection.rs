@@ -39,7 +39,7 @@ pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
 pub use cursor_cache::Cursor;
 pub use feed::{Changes, FactPage};
-pub use history::Past;
+pub use history::{Past, Retirement};
 pub use notes::NOTE_BYTES_MAX;
 pub use pages::{PAGE_ROWS_MAX, Page, Summary};
 pub use position::{NotAPosition, Position};

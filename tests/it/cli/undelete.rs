@@ -1,21 +1,18 @@
 //! `plimsoll undelete`, and what other commands say of a retired artifact.
 
-use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_tests::cli::{Run, command, finish, run};
+use plimsoll_tests::cli::{Run, run};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::{Node, READ_TOKEN, Start, TOKEN};
 use plimsoll_tests::trace::{pending, resolved, transition};
 use plimsoll_wire::problem::{Kind, Problem};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use super::order::{at, callback, content, in_words, named_node};
 use super::{node, post};
@@ -28,10 +25,8 @@ fn retired_at(node: &Node, artifact: &str) -> String {
     run(&node.url, &["explain", artifact]).json()["retirement"]["retired_at"].as_str().unwrap().to_owned()
 }
 
-fn undelete(url: &str, folder: &Path, arguments: &[&str]) -> Run {
-    let mut command = command(url, &[&["undelete"], arguments].concat());
-    command.current_dir(folder);
-    finish(command, "")
+fn undelete(url: &str, arguments: &[&str]) -> Run {
+    run(url, &[&["undelete"], arguments].concat())
 }
 
 /// The exit code, and each artifact with its outcome.
@@ -39,10 +34,6 @@ fn outcomes(run: &Run) -> (i32, String) {
     let line =
         |line: &Value| format!("{} {}", line["artifact_id"].as_str().unwrap(), line["outcome"].as_str().unwrap());
     (run.code, run.lines().iter().map(line).collect::<Vec<_>>().join(", "))
-}
-
-fn files(folder: &TempDir) -> usize {
-    fs::read_dir(folder.path()).unwrap().count()
 }
 
 /// Gives `spec` this many hundreds of refs, each opened and resolved, and retires it. Returns what it was.
@@ -116,7 +107,7 @@ fn is_part(posted: &Value, number: u32) -> bool {
 
 #[test]
 fn an_artifact_comes_back_with_its_last_status_and_its_refs_and_only_once() {
-    let (node, data) = node();
+    let (node, _data) = node();
     post(&node, &transition("spec", "t-0", "of an earlier life", &[pending("old")]));
     retire(&node, "spec");
     post(&node, &transition("spec", "t-1", "in_review", &[pending("a"), pending("b")]));
@@ -125,21 +116,21 @@ fn an_artifact_comes_back_with_its_last_status_and_its_refs_and_only_once() {
     let was = content(&node, "spec");
     for _ in 0..2 {
         retire(&node, "spec");
-        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (0, "spec restored".to_owned()));
+        assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec restored".to_owned()));
         assert_eq!(content(&node, "spec"), was);
         let version = run(&node.url, &["cursor", "spec"]).json();
-        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (0, "spec not_retired".to_owned()));
+        assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
         assert_eq!(run(&node.url, &["cursor", "spec"]).json(), version);
     }
 }
 
 #[test]
 fn a_commit_after_the_retirement_wins_although_it_is_posted_after_the_undelete() {
-    let (node, data) = node();
+    let (node, _data) = node();
     post(&node, &at("2026-01-01T00:00:00Z", transition("spec", "t-1", "draft", &[])));
     retire(&node, "spec");
     let committed = UnixNanos::parse(&retired_at(&node, "spec")).unwrap().after(Duration::from_micros(1));
-    assert_eq!(undelete(&node.url, data.path(), &["spec"]).code, 0);
+    assert_eq!(undelete(&node.url, &["spec"]).code, 0);
     post(&node, &at(&committed.to_text(), transition("spec", "t-2", "approved", &[])));
     assert_eq!(content(&node, "spec")["status"], "approved");
 }
@@ -147,48 +138,47 @@ fn a_commit_after_the_retirement_wins_although_it_is_posted_after_the_undelete()
 #[test]
 fn the_most_refs_and_the_longest_urls_come_back() {
     for (hundreds, url_padding) in [(100, 1), (2, 2_000)] {
-        let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+        let (node, _data) = node();
         let was = retire_large(&node, hundreds, url_padding);
-        assert_eq!(undelete(&node.url, folder.path(), &["spec"]).json()["refs"], hundreds * 100);
+        assert_eq!(undelete(&node.url, &["spec"]).json()["refs"], hundreds * 100);
         assert!(content(&node, "spec") == was);
-        assert_eq!(files(&folder), 0);
     }
 }
 
 #[test]
 fn an_interrupted_undelete_continues_and_keeps_a_status_that_was_posted_meanwhile() {
     for arguments in [&["spec"][..], &["--since", "2020-01-01T00:00:00Z"]] {
-        let ((node, data), folder) = (node(), tempfile::tempdir().unwrap());
+        let (node, _data) = node();
         let was = retire_large(&node, 3, 1);
         let interrupt = |posted: &Value| is_part(posted, 2).then_some(Kind::Overloaded);
-        assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, folder.path(), arguments)).code, 3);
-        assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (4, "spec incomplete".to_owned()));
+        assert_eq!(through_proxy(&node, interrupt, |url| undelete(url, arguments)).code, 3);
+        assert_eq!(outcomes(&undelete(&node.url, &["spec", "--dry-run"])), (0, "spec would_restore".to_owned()));
         post(&node, &transition("spec", "newer", "merged", &[]));
-        assert_eq!(outcomes(&undelete(&node.url, folder.path(), arguments)), (0, "spec restored".to_owned()));
+        assert_eq!(outcomes(&undelete(&node.url, arguments)), (0, "spec restored".to_owned()));
         assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
-        assert_eq!(files(&folder), 0);
+        assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (0, "spec not_retired".to_owned()));
     }
 }
 
 #[test]
 fn an_artifact_that_comes_back_during_the_undelete_is_left_alone() {
-    let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+    let (node, _data) = node();
     retire_large(&node, 2, 1);
     let overtake = |_: &Value| {
         node.post(&transition("spec", "back", "draft", &[]));
         None
     };
-    let raced = through_proxy(&node, overtake, |url| undelete(url, folder.path(), &["spec"]));
-    assert_eq!((outcomes(&raced), files(&folder)), ((0, "spec not_retired".to_owned()), 0));
+    let raced = through_proxy(&node, overtake, |url| undelete(url, &["spec"]));
+    assert_eq!(outcomes(&raced), (0, "spec not_retired".to_owned()));
     assert_eq!(content(&node, "spec"), json!({"status": "draft", "produced_refs": []}));
 }
 
 #[test]
 fn undelete_posts_without_times_while_a_member_has_an_earlier_release() {
-    let ((node, _data), folder) = (node(), tempfile::tempdir().unwrap());
+    let (node, _data) = node();
     let was = retire_large(&node, 3, 1);
     let earlier = |posted: &Value| posted.get("occurred_at").map(|_| Kind::UpgradeNeeded);
-    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, folder.path(), &["spec"])).code, 0);
+    assert_eq!(through_proxy(&node, earlier, |url| undelete(url, &["spec"])).code, 0);
     assert!(content(&node, "spec") == was);
 
     retire(&node, "spec");
@@ -198,15 +188,15 @@ fn undelete_posts_without_times_while_a_member_has_an_earlier_release() {
         }
         earlier(posted)
     };
-    let stopped = through_proxy(&node, overtake, |url| undelete(url, folder.path(), &["spec"]));
+    let stopped = through_proxy(&node, overtake, |url| undelete(url, &["spec"]));
     assert_eq!(outcomes(&stopped), (4, "spec incomplete".to_owned()));
-    assert_eq!(undelete(&node.url, folder.path(), &["spec"]).code, 0);
+    assert_eq!(undelete(&node.url, &["spec"]).code, 0);
     assert!(content(&node, "spec") == json!({"status": "merged", "produced_refs": was["produced_refs"]}));
 }
 
 #[test]
 fn since_and_author_choose_among_the_artifacts_that_are_still_retired() {
-    let (node, data) = named_node();
+    let (node, _data) = named_node();
     for artifact in ["earlier", "a", "b", "back", "by-ops"] {
         post(&node, &transition(artifact, artifact, "approved", &[]));
         let token = if artifact == "by-ops" { "secret-of-ops" } else { TOKEN };
@@ -214,7 +204,7 @@ fn since_and_author_choose_among_the_artifacts_that_are_still_retired() {
     }
     post(&node, &transition("back", "again", "draft", &[]));
     let since = retired_at(&node, "a");
-    let since = |more: &[&str]| outcomes(&undelete(&node.url, data.path(), &[&["--since", &since], more].concat()));
+    let since = |more: &[&str]| outcomes(&undelete(&node.url, &[&["--since", &since], more].concat()));
     assert_eq!(since(&["--dry-run"]), (0, "a would_restore, b would_restore, by-ops would_restore".to_owned()));
     assert_eq!(since(&["--author", "ci"]), (0, "a restored, b restored".to_owned()));
     assert_eq!(since(&["--author", "ci"]), (0, String::new()));
@@ -224,7 +214,7 @@ fn since_and_author_choose_among_the_artifacts_that_are_still_retired() {
 
 #[test]
 fn an_unknown_artifact_does_not_stop_the_others_and_wrong_arguments_change_nothing() {
-    let (node, data) = node();
+    let (node, _data) = node();
     post(&node, &transition("spec", "t-1", "draft", &[]));
     retire(&node, "spec");
     let wrong: [&[&str]; 5] = [
@@ -235,9 +225,9 @@ fn an_unknown_artifact_does_not_stop_the_others_and_wrong_arguments_change_nothi
         &["spec", "--token", READ_TOKEN],
     ];
     for arguments in wrong {
-        assert_eq!(undelete(&node.url, data.path(), arguments).code, 2, "{arguments:?}");
+        assert_eq!(undelete(&node.url, arguments).code, 2, "{arguments:?}");
     }
-    let both = undelete(&node.url, data.path(), &["nothing", "spec"]);
+    let both = undelete(&node.url, &["nothing", "spec"]);
     assert_eq!(outcomes(&both), (5, "nothing unknown, spec restored".to_owned()));
 }
 
@@ -250,7 +240,7 @@ fn a_purged_artifact_is_still_explained_and_cannot_be_restored() {
     post(&node, &at("2026-01-01T00:00:00Z", transition("spec", "late", "draft", &[])));
     until("it is purged", || run(&node.url, &["explain", "spec"]).json()["last"].is_null());
     assert!(in_words(&node, &["explain", "spec"], "").answers.contains("its transitions are purged"));
-    assert_eq!(outcomes(&undelete(&node.url, data.path(), &["spec"])), (5, "spec purged".to_owned()));
+    assert_eq!(outcomes(&undelete(&node.url, &["spec"])), (5, "spec purged".to_owned()));
 }
 
 #[test]

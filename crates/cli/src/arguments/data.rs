@@ -229,8 +229,7 @@ Examples:
     /// not retired is left alone, so it is safe to run the command again. A transition that happened after the retirement still wins, even
     /// if it is posted later. The exit code is 5 if an artifact is unknown or purged; the others are restored all the same.
     ///
-    /// An artifact with over 128 refs can need several transitions. Until all are posted, its refs are kept in a file
-    /// `plimsoll-undelete-….json` in the current folder: after an interruption, run the same command in the same folder.
+    /// An artifact with over 128 refs can need several transitions. After an interruption, the same command continues.
     #[command(after_help = "\
 Examples:
   $ plimsoll undelete spec-login-flow

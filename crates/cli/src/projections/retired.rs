@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use plimsoll_client::wire::http::v1::{HistoryEntry, ProducedRef, Retirement, Said};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, PageQuery};
-use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::printer::shell_word;
@@ -17,15 +16,14 @@ pub(super) const PAGE_ITEMS: u32 = 1_000;
 /// An artifact at one node.
 pub(super) enum State {
     Unknown,
-    /// It is not retired. The entry is the latest of its history.
-    Present(HistoryEntry),
+    NeverRetired,
+    /// It may have come back since.
     Retired(Life),
-    /// It is retired, and the node does not have the transitions that it had until then.
+    /// The node does not have the transitions that it had until its retirement.
     Purged(Retirement),
 }
 
 /// The status and the refs that a retirement hides.
-#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Life {
     pub(super) retirement: Retirement,
     pub(super) status: String,
@@ -39,14 +37,14 @@ impl State {
         let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
         let mut fold: Option<Fold> = None;
         loop {
-            let page = match client.history_even_if_retired(artifact_id, &query).await {
+            let page = match client.hidden_history(artifact_id, &query).await {
                 Ok(page) => page,
                 Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
                 Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
             };
             let changed = || Failure::Passing { detail: format!("{artifact_id:?} changed while its history was read") };
             let mut so_far = match (fold, page.retirement) {
-                (None, None) => return page.items.into_iter().next().map(Self::Present).ok_or_else(changed),
+                (None, None) => return Ok(Self::NeverRetired),
                 (None, Some(retirement)) => Fold::new(retirement),
                 (Some(fold), Some(retirement)) if fold.retirement.stamp == retirement.stamp => fold,
                 (Some(_), _) => return Err(changed()),

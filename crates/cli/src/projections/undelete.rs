@@ -3,7 +3,6 @@
 //! A retirement is never removed. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
 //! The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.
 
-mod journal;
 mod plan;
 
 use std::collections::BTreeMap;
@@ -13,10 +12,9 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
+use plimsoll_client::{Client, CursorQuery, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
 use serde_json::{Value, json};
 
-use self::journal::Journal;
 use self::plan::Plan;
 use super::arguments::UndeleteArguments;
 use super::retired::{Life, PAGE_ITEMS, State, count_refs, when_and_who};
@@ -43,7 +41,7 @@ pub(crate) async fn undelete(
     arguments: &UndeleteArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let undelete = Undelete { client, arguments, journal: Journal::read() };
+    let undelete = Undelete { client, arguments };
     let targets = match arguments.since {
         Some(since) => undelete.retired_since(since).await?,
         None => arguments.artifact_ids.iter().map(|artifact_id| (artifact_id.clone(), None)).collect(),
@@ -51,11 +49,15 @@ pub(crate) async fn undelete(
     let outcomes = stream::iter(&targets)
         .map(async |(artifact_id, listed)| (artifact_id, undelete.one(artifact_id, listed.as_deref()).await));
     let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
-    let (mut restored, mut exit) = (0_usize, Exit::Done);
+    let (mut all, mut restored, mut exit) = (0_usize, 0_usize, Exit::Done);
     while let Some((artifact_id, outcome)) = outcomes.next().await {
         let outcome = outcome.or_else(Outcome::of_failure).inspect_err(|_| {
-            printer.remark("plimsoll: stopped; the same command in the same folder continues.");
+            printer.remark("plimsoll: stopped; the same command continues.");
         })?;
+        if matches!(outcome, Outcome::NotRetired) && arguments.since.is_some() {
+            continue;
+        }
+        all += 1;
         restored += usize::from(matches!(outcome, Outcome::Restored(_) | Outcome::WouldRestore(_)));
         if exit == Exit::Done {
             exit = outcome.exit();
@@ -66,7 +68,7 @@ pub(crate) async fn undelete(
             printed => printed?,
         }
     }
-    match (targets.len(), arguments.dry_run) {
+    match (all, arguments.dry_run) {
         (0, _) => printer.remark("No artifact that is still retired matches."),
         (1, _) => {}
         (all, true) => printer.remark(format!("{restored} of {all} artifacts would be restored.")),
@@ -78,23 +80,17 @@ pub(crate) async fn undelete(
 struct Undelete<'a> {
     client: &'a Client,
     arguments: &'a UndeleteArguments,
-    journal: Journal,
 }
 
 impl Undelete<'_> {
     async fn retired_since(&self, since: UnixNanos) -> Result<Targets, Failure> {
         let (since, author) = (since.to_text(), self.arguments.author.as_deref());
-        let target = |retirement: &Retirement| (retirement.artifact_id.clone(), Some(retirement.stamp.clone()));
-        let matches = |retirement: &&Retirement| {
-            retirement.retired_at >= since && author.is_none_or(|author| retirement.author.as_deref() == Some(author))
-        };
-        // An artifact whose restoration was interrupted is no longer listed.
-        let mut targets: Targets = self.journal.retirements().filter(matches).map(target).collect();
+        let mut targets = Targets::new();
         let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
         loop {
             let page = self.client.retirements(Some(&since), author, &query).await;
             let page = page.map_err(Failure::request("list the retired artifacts"))?;
-            targets.extend(page.items.iter().map(target));
+            targets.extend(page.items.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))));
             query.page = page.next;
             if query.page.is_none() {
                 return Ok(targets);
@@ -103,34 +99,34 @@ impl Undelete<'_> {
     }
 
     async fn one(&self, artifact_id: &str, listed: Option<&str>) -> Result<Outcome, Failure> {
-        let life = match (State::read(self.client, artifact_id).await?, self.journal.get(artifact_id)) {
-            (State::Unknown, _) => return Ok(Outcome::Unknown),
-            (State::Purged(retirement), _) => return Ok(Outcome::Purged(retirement)),
-            (State::Retired(life), _) if listed.is_some_and(|stamp| stamp != life.retirement.stamp) => {
-                return Ok(Outcome::RetiredAgain);
-            }
-            (State::Retired(life), _) => life,
-            (State::Present(_), Some(unfinished)) => unfinished.clone(),
-            (State::Present(latest), None) if plan::has_sequel(&latest.transition_id) => {
-                return Ok(Outcome::Incomplete);
-            }
-            (State::Present(_), None) => return Ok(Outcome::NotRetired),
+        let life = match State::read(self.client, artifact_id).await? {
+            State::Unknown => return Ok(Outcome::Unknown),
+            State::NeverRetired | State::Purged(Retirement { revived: true, .. }) => return Ok(Outcome::NotRetired),
+            State::Purged(retirement) => return Ok(Outcome::Purged(retirement)),
+            State::Retired(life) => life,
         };
-        if self.arguments.dry_run {
-            return Ok(Outcome::WouldRestore(life));
-        }
         let plan = Plan::of(&life)?;
-        if plan.rest.is_empty() {
-            return self.restore(&plan, life).await;
+        if life.retirement.revived && !self.was_interrupted(&plan).await? {
+            return Ok(Outcome::NotRetired);
         }
-        journal::write(&plan, &life)?;
-        let outcome = self.restore(&plan, life).await?;
-        // If the first transition of an earlier run is unknown here, its file may be for another store or tenant.
-        let is_foreign = matches!(outcome, Outcome::NotRetired) && self.journal.get(artifact_id).is_some();
-        if !is_foreign && !matches!(outcome, Outcome::AwaitsUpgrade) {
-            journal::remove(&plan)?;
+        if listed.is_some_and(|stamp| stamp != life.retirement.stamp) {
+            return Ok(Outcome::RetiredAgain);
         }
-        Ok(outcome)
+        if self.arguments.dry_run { Ok(Outcome::WouldRestore(life)) } else { self.restore(&plan, life).await }
+    }
+
+    /// Whether the node has the first transition of a plan, and not its last.
+    async fn was_interrupted(&self, plan: &Plan) -> Result<bool, Failure> {
+        let Some(last) = plan.rest.last() else { return Ok(false) };
+        let has = async |NewTransition { artifact_id, transition_id, .. }: &NewTransition| {
+            let query = CursorQuery { contains: Some(transition_id.clone()), ..CursorQuery::default() };
+            match self.client.cursor(artifact_id, &query).await {
+                Ok(_) => Ok(true),
+                Err(error) if error.kind() == Some(Kind::NotYetReplicated) => Ok(false),
+                Err(error) => Err(Failure::request(format!("read {artifact_id:?}"))(error)),
+            }
+        };
+        Ok(has(&plan.first).await? && !has(last).await?)
     }
 
     /// A node recognises a repeated transition before it checks the precondition. So this also continues an interrupted run.
@@ -193,8 +189,6 @@ enum Outcome {
     Purged(Retirement),
     /// It came back and was retired anew while the command ran.
     RetiredAgain,
-    /// An interrupted run has restored a part of its refs, and its file is not here.
-    Incomplete,
     /// It got a newer status between two transitions that can have no time.
     AwaitsUpgrade,
     /// The node has rejected a request about this artifact.
@@ -215,7 +209,7 @@ impl Outcome {
         match self {
             Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired => Exit::Done,
             Self::Unknown | Self::Purged(_) => Exit::Refused,
-            Self::RetiredAgain | Self::Incomplete | Self::AwaitsUpgrade => Exit::Conflict,
+            Self::RetiredAgain | Self::AwaitsUpgrade => Exit::Conflict,
             Self::Rejected(failure) => failure.exit(),
         }
     }
@@ -230,7 +224,7 @@ impl Outcome {
             Self::Unknown => ("unknown", json!({})),
             Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
             Self::RetiredAgain => ("retired_again", json!({})),
-            Self::Incomplete | Self::AwaitsUpgrade => ("incomplete", json!({"detail": self.text(artifact_id)})),
+            Self::AwaitsUpgrade => ("incomplete", json!({"detail": self.text(artifact_id)})),
             Self::Rejected(failure) => ("rejected", json!({"problem": failure.document()})),
         };
         value["artifact_id"] = artifact_id.into();
@@ -244,7 +238,6 @@ impl Outcome {
             format!("{artifact_id}: {}, with {refs} (retired {retired})", life.status)
         };
         let cannot = |why: &str| format!("cannot restore {artifact_id}: {why}");
-        let lacks = |how: &str| format!("{artifact_id} is back, but lacks some of its refs: {how}");
         match self {
             Self::Restored(life) => format!("restored {}", of_life(life)),
             Self::WouldRestore(life) => format!("would restore {}", of_life(life)),
@@ -255,10 +248,9 @@ impl Outcome {
                 when_and_who(retirement)
             )),
             Self::RetiredAgain => cannot("it came back and was retired again meanwhile"),
-            Self::Incomplete => lacks("run the command again in the folder in which it was interrupted"),
-            Self::AwaitsUpgrade => {
-                lacks("it has a newer status. Run the command again in this folder once all members are upgraded")
-            }
+            Self::AwaitsUpgrade => format!(
+                "{artifact_id} is back with a newer status, and lacks some of its refs: run the command again once all members are upgraded"
+            ),
             Self::Rejected(failure) => failure.summary(),
         }
     }

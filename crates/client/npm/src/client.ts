@@ -150,7 +150,7 @@ export class Plimsoll {
     return orNull(this.get("/projection/transitions", { query, ...(signal && { signal }) }));
   }
 
-  /** All artifacts that are retired: since a time in RFC 3339, and by the API token with a name, if these are given. */
+  /** The latest retirement of each artifact: since a time in RFC 3339, and by the API token with a name, if these are given. */
   async retirements(filter: { since?: string; author?: string } = {}, signal?: AbortSignal): Promise<Retirement[]> {
     const all: Retirement[] = [];
     const query: typeof filter & { limit: number; page?: string } = { ...filter, limit: 1_000 };

@@ -25,6 +25,14 @@ pub struct Past {
     pub status: Status,
 }
 
+/// The latest retirement of an artifact.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Retirement {
+    pub tombstone: Fact,
+    /// Whether a later transition has brought the artifact back.
+    pub is_revived: bool,
+}
+
 /// The transitions of an artifact that count, or that counted until it was retired.
 struct Life<'a> {
     projections: &'a Projections,
@@ -33,6 +41,8 @@ struct Life<'a> {
     head: StoredHead,
     /// The place of the tombstone before them.
     floor: Option<Place>,
+    /// The place of the tombstone after them.
+    end: Option<Place>,
 }
 
 impl Projections {
@@ -52,46 +62,40 @@ impl Projections {
         .await
     }
 
-    /// The tombstone of a retired artifact, and a page of the transitions that it has hidden, as far as they are not purged. `None`
-    /// where the artifact is not retired.
-    pub async fn retired_history(
+    /// The latest retirement of an artifact, and a page of the transitions that it has hidden, as far as they are not purged.
+    pub async fn hidden_history(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
         before: Option<Place>,
         limit: usize,
-    ) -> Result<Option<(Fact, Page<Past, Place>)>, ReadError> {
+    ) -> Result<Option<(Retirement, Page<Past, Place>)>, ReadError> {
         retry_if_moved(|| async {
-            let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
-            let Some(tombstone) = self.tombstone_of(tenant, artifact, &head).await? else { return Ok(None) };
-            let floor = tombstone.provenance.as_ref().and_then(|provenance| provenance.previous_tombstone);
-            let life = Life { projections: self, tenant, artifact, head, floor: floor.map(Place::from) };
-            Ok(Some((tombstone, life.page(before, limit).await?)))
+            let Some((retirement, head)) = self.retirement_now(tenant, artifact).await? else { return Ok(None) };
+            let Fact { first, provenance, .. } = &retirement.tombstone;
+            let floor = provenance.as_ref().and_then(|provenance| provenance.previous_tombstone).map(Place::from);
+            let life = Life { projections: self, tenant, artifact, head, floor, end: Some((*first).into()) };
+            Ok(Some((retirement, life.page(before, limit).await?)))
         })
         .await
     }
 
-    /// The tombstone of an artifact, if it is retired.
-    pub async fn retirement(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Fact>, ReadError> {
-        retry_if_moved(|| async {
-            let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
-            self.tombstone_of(tenant, artifact, &head).await
-        })
-        .await
+    /// The latest retirement of an artifact.
+    pub async fn retirement(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Retirement>, ReadError> {
+        let found = retry_if_moved(|| self.retirement_now(tenant, artifact)).await?;
+        Ok(found.map(|(retirement, _)| retirement))
     }
 
-    async fn tombstone_of(
+    async fn retirement_now(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
-        head: &StoredHead,
-    ) -> Result<Option<Fact>, ReadError> {
-        let tombstone = match head.projection.is_visible() {
-            true => None,
-            false => Staging::over(&*self.engine).known_tombstone(tenant, artifact)?,
-        };
-        self.wait_durable(tombstone.as_ref().map_or(0, |known| known.location.sequence).max(head.sequence)).await?;
-        Ok(tombstone.map(|known| known.fact))
+    ) -> Result<Option<(Retirement, StoredHead)>, ReadError> {
+        // The head is read second, so that it has this tombstone or a later one.
+        let Some(known) = Staging::over(&*self.engine).known_tombstone(tenant, artifact)? else { return Ok(None) };
+        let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+        self.wait_durable(head.sequence).await?;
+        Ok(Some((Retirement { tombstone: known.fact, is_revived: head.projection.is_visible() }, head)))
     }
 
     /// The facts of an artifact that a reader sees and that are `wanted`, the greatest place first: up to `limit` of them and some 16 MiB,
@@ -120,7 +124,7 @@ impl Projections {
             self.wait_durable(head.sequence).await?;
             return Ok(None);
         }
-        Ok(Some(Life { projections: self, tenant, artifact, floor: head.projection.floor(), head }))
+        Ok(Some(Life { projections: self, tenant, artifact, floor: head.projection.floor(), end: None, head }))
     }
 
     /// The entries of a history, the greatest place first: those in the head, then those in the table. An entry that has moved to the table
@@ -148,7 +152,7 @@ impl Life<'_> {
     /// The transitions before a place, the greatest place first, each with its sequence.
     fn transitions(&self, before: Option<Place>) -> impl Iterator<Item = Result<(u64, Fact), ReadError>> + Send {
         let prefix = layout::of_artifact(self.tenant, self.artifact);
-        let entries = self.projections.entries(&prefix, &self.head.history, before);
+        let entries = self.projections.entries(&prefix, &self.head.history, before.into_iter().chain(self.end).min());
         let entries = entries.take_while(|entry| !matches!(entry, Ok((place, _)) if Some(*place) <= self.floor));
         let facts = entries.map(|entry| {
             let (_, location) = entry?;

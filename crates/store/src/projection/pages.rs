@@ -1,12 +1,13 @@
 //! Lists of a tenant's artifacts, a page at a time: the projected ones, and the retired ones.
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Fact, Projection, Token, Winner};
+use plimsoll_domain::projection::{Projection, Token, Winner};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v2;
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::history::Retirement;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
 
@@ -63,16 +64,16 @@ impl Projections {
         self.page_of_heads(tenant, matches, summary, after, limit).await
     }
 
-    /// A page of the tombstones of the artifacts that are retired, and have been since `since` or later. It can be shorter than `limit`.
+    /// A page of the latest retirements of artifacts, as far as they are from `since` or later.
     pub async fn retirements(
         &self,
         tenant: &TenantId,
         since: UnixNanos,
         after: Option<&ArtifactId>,
         limit: usize,
-    ) -> Result<Page<Fact, ArtifactId>, ReadError> {
+    ) -> Result<Page<Retirement, ArtifactId>, ReadError> {
         let retired = |artifact, projection: Projection| {
-            (!projection.is_visible() && projection.tombstone?.time >= since).then_some(artifact)
+            (projection.tombstone?.time >= since).then_some(artifact)
         };
         let Page { items: artifacts, next } = self.page_of_heads(tenant, |_| true, retired, after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());

@@ -20,7 +20,7 @@ const NAME_DIGITS: usize = 32;
 
 pub(super) struct Plan {
     /// Each id is this name, and then `-1-of-3`.
-    pub(super) name: String,
+    name: String,
     pub(super) first: NewTransition,
     pub(super) rest: Vec<NewTransition>,
 }
@@ -51,12 +51,6 @@ impl Plan {
     pub(super) fn has(&self, transition_id: &str) -> bool {
         transition_id.starts_with(&self.name)
     }
-}
-
-/// Whether this is the id of a transition of some plan, and not of its last one.
-pub(super) fn has_sequel(transition_id: &str) -> bool {
-    let position = transition_id.strip_prefix(PREFIX).and_then(|rest| rest.get(NAME_DIGITS + 1..)?.split_once("-of-"));
-    position.is_some_and(|(number, count)| number != count)
 }
 
 /// The refs of each transition: at least one list. A resolved ref stands beside its pending form, without which a node refuses it.

@@ -76,8 +76,8 @@ async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<
         let (kind, state, fact) = match history.and_then(|mut page| page.items.pop()) {
             Some(Past { fact, status }) => (ActivityKind::Artifact, status.to_string(), fact),
             None => {
-                let Some(tombstone) = app.projections.retirement(tenant, &artifact).await? else { continue };
-                (ActivityKind::Retirement, ActivityState::Retired.to_string(), tombstone)
+                let Some(retirement) = app.projections.retirement(tenant, &artifact).await? else { continue };
+                (ActivityKind::Retirement, ActivityState::Retired.to_string(), retirement.tombstone)
             }
         };
         // A late post that changes no status does not move its artifact up.

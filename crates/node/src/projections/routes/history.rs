@@ -23,6 +23,8 @@ parameters! {
         /// With `true`, a retired artifact is answered too: with its `retirement`, and its transitions until they are purged. The setting
         /// `anon_projections` does not allow this without an API token.
         retired: Option<bool> = true_or_false,
+        /// Like `retired`, and an artifact that has come back is also answered with its latest `retirement` and what that has hidden.
+        hidden: Option<bool> = true_or_false,
     }
 }
 
@@ -41,20 +43,21 @@ pub(super) async fn get_history(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    Query((Reach { retired }, paging)): Query<(Reach, Paging)>,
+    Query((Reach { retired, hidden }, paging)): Query<(Reach, Paging)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let (tenant, limit) = (&caller.tenant, paging.limit());
     let before = paging.after(List::History, Place::parse)?;
     let mut of_retired = None;
-    if retired == Some(true) {
+    if retired == Some(true) || hidden == Some(true) {
         if !caller.has_token {
             app.authorize(&headers, Scope::Read)?;
         }
-        of_retired = app.projections.retired_history(tenant, &artifact, before, limit).await?;
+        of_retired = app.projections.hidden_history(tenant, &artifact, before, limit).await?;
+        of_retired.take_if(|(latest, _)| latest.is_revived && hidden != Some(true));
     }
     let (retirement, page) = match of_retired {
-        Some((tombstone, page)) => (Some(retirement(&tombstone)), Some(page)),
+        Some((latest, page)) => (Some(retirement(&latest)), Some(page)),
         None => (None, app.projections.history(tenant, &artifact, before, limit).await?),
     };
     let page = page.ok_or_else(ApiError::not_projected)?;

@@ -4,9 +4,10 @@ use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
-use plimsoll_domain::projection::{Expectation, Fact};
+use plimsoll_domain::projection::Expectation;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Retirement, RetirementPage};
+use plimsoll_store::projection::Retirement;
+use plimsoll_wire::http::v1::{self, RetirementPage};
 
 use super::accepted_write;
 use super::artifact_path::ArtifactPath;
@@ -58,10 +59,10 @@ parameters! {
     }
 }
 
-/// List the retired artifacts
+/// List retirements
 ///
-/// Sorted by the bytes of their ids. An artifact that has come back is not listed. A page can have fewer than `limit` items, or none, and
-/// still have a next one.
+/// The latest retirement of each artifact, also of one that has come back, sorted by the bytes of their ids. A page can have fewer than
+/// `limit` items, or none, and still have a next one.
 #[utoipa::path(
     get,
     path = "/retirements",
@@ -76,15 +77,16 @@ pub(super) async fn list_retirements(
 ) -> Result<Response, ApiError> {
     let after = paging.after(List::Retirements, |name| ArtifactId::parse(name).ok())?;
     let page = app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit()).await?;
-    let is_wanted = |tombstone: &&Fact| author.is_none() || tombstone.author() == author.as_ref();
+    let is_wanted = |one: &&Retirement| author.is_none() || one.tombstone.author() == author.as_ref();
     Ok(cacheable_json(&RetirementPage {
         items: page.items.iter().filter(is_wanted).map(retirement).collect(),
         next: page.next.map(|artifact| page::encode(List::Retirements, artifact.as_str())),
     }))
 }
 
-pub(super) fn retirement(tombstone: &Fact) -> Retirement {
-    Retirement {
+pub(super) fn retirement(Retirement { tombstone, is_revived }: &Retirement) -> v1::Retirement {
+    v1::Retirement {
+        revived: *is_revived,
         artifact_id: tombstone.artifact().to_string(),
         retired_at: tombstone.first.time.to_text(),
         stamp: tombstone.first.to_string(),

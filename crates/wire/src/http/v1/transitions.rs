@@ -129,12 +129,12 @@ pub struct HistoryPage {
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
     pub next: Option<String>,
-    /// Present if the artifact is retired. The items are then the transitions that this retirement hides; none once they are purged.
+    /// Present if the items are the transitions that this retirement has hidden. There are none once they are purged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retirement: Option<Retirement>,
 }
 
-/// The retirement of an artifact.
+/// The latest retirement of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Retirement {
     /// The artifact.
@@ -147,9 +147,12 @@ pub struct Retirement {
     /// The name of the API token that retired it. Absent for retirements by earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
+    /// Present, and `true`, if a later transition has brought the artifact back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revived: bool,
 }
 
-/// A page of the retired artifacts.
+/// A page of the retirements.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RetirementPage {
     /// The retirements of this page, sorted by artifact. A page can have fewer than `limit` items, or none, and still have a next one.
