@@ -6,6 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli::{Background, Run, run, text};
+use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::binary;
 use serde_json::{Value, json};
 
@@ -191,13 +192,25 @@ fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
     let urls = lines.iter().find_map(|line| line.strip_prefix("Serving until Ctrl-C at ")).unwrap();
     let urls: Vec<&str> = urls.split(' ').collect();
     let examples = readme_examples();
-    assert!(examples.len() >= 3, "{examples:?}");
+    assert!(examples.len() >= 5, "{examples:?}");
+    // This source need not be a clone.
+    let clone = tempfile::tempdir().unwrap();
+    let shell = |script: &str| {
+        plimsoll_tests::machine::command("sh", &["-c", &format!("cd '{}' && {script}", text(clone.path()))])
+    };
+    let decisions = plimsoll_tests::root().join("docs/decisions");
+    let commit = "git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm decisions";
+    shell(&format!("git init -q && mkdir docs && cp -r '{}' docs && git add . && {commit}", text(&decisions))).unwrap();
     for (command, shown) in examples {
         let ports = (7171..).zip(&urls);
         let command =
             ports.fold(command, |command, (port, url)| command.replace(&format!("http://127.0.0.1:{port}"), url));
         let command = command.replace("target/demo/plimsoll", &format!("{} --url {}", text(binary()), urls[0]));
-        let output = plimsoll_tests::machine::command("sh", &["-c", &command]).unwrap();
+        let mut output = String::new();
+        until("the other region has the artifact", || {
+            output = shell(&command).unwrap();
+            !output.contains("not-projected")
+        });
         assert_eq!(stable_words(&output), stable_words(&shown), "{command}\n{output}");
     }
     dev.ends_with("INT");
