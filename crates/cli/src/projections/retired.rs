@@ -146,7 +146,7 @@ mod tests {
     /// Folds entries of a stamp and a ref, under a retirement with the stamp 5. The status of each is its stamp.
     fn fold(entries: &[(&str, ProducedRef)]) -> State {
         let [artifact_id, retired_at, stamp] = ["a", "", "5"].map(str::to_owned);
-        let mut fold = Fold::new(Retirement { artifact_id, retired_at, stamp, author: None });
+        let mut fold = Fold::new(Retirement { revived: false, artifact_id, retired_at, stamp, author: None });
         for (stamp, produced) in entries {
             let [transition_id, status, stamp] = [*stamp; 3].map(str::to_owned);
             let (produced_refs, occurred_at, author) = (vec![produced.clone()], None, None);

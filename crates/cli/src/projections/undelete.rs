@@ -12,7 +12,9 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, CursorQuery, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
+use plimsoll_client::{
+    Client, CursorQuery, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos,
+};
 use serde_json::{Value, json};
 
 use self::plan::Plan;

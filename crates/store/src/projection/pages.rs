@@ -72,9 +72,7 @@ impl Projections {
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Retirement, ArtifactId>, ReadError> {
-        let retired = |artifact, projection: Projection| {
-            (projection.tombstone?.time >= since).then_some(artifact)
-        };
+        let retired = |artifact, projection: Projection| (projection.tombstone?.time >= since).then_some(artifact);
         let Page { items: artifacts, next } = self.page_of_heads(tenant, |_| true, retired, after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());
         for artifact in artifacts {

@@ -82,7 +82,7 @@ async fn absent(context: &Context, id: &str) -> Read<Page> {
 }
 
 fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Page {
-    let Retirement { artifact_id: id, retired_at, stamp, author } = retirement;
+    let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
     let main = html! {
         (head(id, &html! {
             "Retired " (context.ago(retired_at)) (region(context, stamp))
