@@ -1,5 +1,6 @@
 //! The history of the clients' requests and responses, on which the invariants are checked.
 
+pub(crate) mod git_log;
 pub mod ledger;
 pub mod packages;
 pub(crate) mod projects;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::Timestamp;
 use serde_json::Value;
 
+use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
 use crate::client::Answer;
@@ -175,6 +177,7 @@ pub struct Observations {
 #[derive(Debug, Default)]
 pub struct History {
     seen: Mutex<Observations>,
+    git_logs: Mutex<GitLogs>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -183,6 +186,10 @@ impl History {
     /// What was seen up to now.
     pub(crate) fn seen(&self) -> MutexGuard<'_, Observations> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn git_logs(&self) -> MutexGuard<'_, GitLogs> {
+        self.git_logs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A client has come to its end.

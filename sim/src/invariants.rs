@@ -11,6 +11,7 @@ pub mod honest;
 pub mod keep;
 pub mod linear;
 pub mod once;
+mod ordered;
 pub mod private;
 pub(crate) mod reported;
 pub mod whole;
@@ -18,8 +19,9 @@ pub mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::history::git_log::GitLogs;
 use crate::history::ledger::LedgerCopy;
-use crate::history::{Observations, Posted, Store, Try};
+use crate::history::{Observations, Outcome, Posted, Store, Try};
 use crate::verdict::Broken;
 use crate::votes::Vote;
 
@@ -124,6 +126,11 @@ impl Run {
         posted.acknowledged().any(|one| self.is_safe(one))
     }
 
+    /// The same for one try.
+    fn is_kept(&self, one: &Try) -> bool {
+        one.outcome == Outcome::Stands && self.is_safe(one)
+    }
+
     fn is_safe(&self, one: &Try) -> bool {
         let since = self.losses.iter().filter(|loss| loss.at >= one.asked);
         match one.disks {
@@ -148,7 +155,8 @@ pub fn is_retired(artifact: &str) -> bool {
 /// A property: the name of what was promised, and what breaks it.
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
-/// All of them but *live*, which is judged where a run does not come to its end, and *green* and *reported*, which need queues.
+/// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues, and
+/// *ordered*, which needs git logs.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),
@@ -171,6 +179,18 @@ pub fn broken(run: &Run) -> Vec<Broken> {
     ALL.iter().flat_map(of).collect()
 }
 
+/// The same for the artifacts that follow git logs.
+pub(crate) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<Broken> {
+    let found = [
+        ("ordered", ordered::broken(run, logs)),
+        ("converge", converge::broken_in_logs(logs)),
+        ("keep", keep::broken_in_logs(run, logs)),
+        ("once", once::broken_in_logs(logs)),
+        ("honest", honest::broken_in_logs(run, logs)),
+    ];
+    found.into_iter().flat_map(|(promise, all)| all.into_iter().map(move |what| Broken { promise, what })).collect()
+}
+
 /// The former name of [`VisibleTransition`].
 #[deprecated(note = "renamed to `VisibleTransition`")]
 pub type Shown = VisibleTransition;
@@ -180,7 +200,6 @@ pub(crate) mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::history::Outcome;
 
     pub(crate) fn tried(node: u8, outcome: Outcome) -> Try {
         let (asked, told) = (Duration::from_secs(1), Duration::from_secs(2));

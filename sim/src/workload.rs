@@ -1,5 +1,5 @@
-//! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, an
-//! author of directives, a producer of packages, and an unauthorized client.
+//! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, a
+//! tracker of git logs, an author of directives, a producer of packages, and an unauthorized client.
 
 mod author;
 mod emitter;
@@ -7,6 +7,7 @@ mod importer;
 mod producer;
 mod reader;
 mod stranger;
+mod tracker;
 
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
@@ -54,6 +55,7 @@ impl Clients {
             self.each("producer", workload.packages, producer::produce),
             importer::import(&self),
             self.each("stranger", STRANGERS, stranger::look),
+            self.each("tracker", tracker::rate(&self), tracker::track),
         );
         self.history.client_ended();
     }

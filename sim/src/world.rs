@@ -20,7 +20,7 @@ use turmoil::{Builder, Sim};
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, broken, fenced, green, is_retired, reported};
+use crate::invariants::{Run, broken, broken_in_logs, fenced, green, is_retired, reported};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::trace::set_now;
@@ -193,6 +193,8 @@ fn judged(
     let mut verdict = Verdict { reads: run.seen.reads, converged: found.converged, lasted, ..Verdict::default() };
     verdict.broken = ended.err().into_iter().chain(found.troubles).map(live).collect();
     verdict.broken.append(&mut broken(&run));
+    let git_logs = std::mem::take(&mut *history.git_logs());
+    verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
     verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
     let of_reports = reported::broken(&run, &found.deployments).into_iter();
@@ -205,7 +207,9 @@ fn judged(
         let is_lost = posted.is_acknowledged() && !is_retired(posted.artifact()) && !run.is_everywhere(id, posted);
         verdict.lost.extend(is_lost.then(|| id.clone()));
     }
-    verdict.ids = run.seen.posted.keys().cloned().collect();
+    let commits = git_logs.logs.into_values().flat_map(|log| log.commits).map(|commit| commit.id);
+    verdict.ids = run.seen.posted.keys().cloned().chain(commits).collect();
+    verdict.ids.sort_unstable();
     verdict.samples = run.seen.samples;
     Ok(verdict)
 }

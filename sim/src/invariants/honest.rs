@@ -2,7 +2,8 @@
 //! has a transition has it; and what it shows is not older than it says (*Honest*).
 
 use super::Run;
-use crate::history::{Outcome, Posted};
+use crate::history::git_log::{GitLog, GitLogs, Request};
+use crate::history::{Outcome, Posted, Try};
 
 /// Transitions that were refused for good though there was no reason, and words that were not so.
 #[must_use]
@@ -24,10 +25,47 @@ fn is_to_be_accepted(run: &Run, posted: &Posted) -> bool {
     opener.is_none_or(|opener| run.is_promised(opener))
 }
 
+/// Commits and callbacks that were refused for good though there was no reason.
+pub(super) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<String> {
+    let mut broken = Vec::new();
+    for log in logs.logs.values() {
+        for (request, one) in &log.tries {
+            let Outcome::Refused { problem, is_final: true } = &one.outcome else { continue };
+            let what = match request {
+                _ if may_be_ahead(run, one, problem) => continue,
+                Request::Transition(id, _) => id.clone(),
+                Request::Callback(id, _) if is_open(run, log, id, one) => format!("the callback of {id}"),
+                Request::Callback(..) | Request::Retirement(_) => continue,
+            };
+            broken.push(format!("n{} refused {what} for good: {problem}", one.store.0));
+        }
+    }
+    broken
+}
+
+/// A node whose clock is over a minute behind takes the time of a commit for one in the future.
+fn may_be_ahead(run: &Run, one: &Try, problem: &str) -> bool {
+    problem.starts_with("422") && !run.right_clocks.contains(&one.store.0)
+}
+
+/// Whether the ref of a commit was certainly open when a callback was sent.
+fn is_open(run: &Run, log: &GitLog, id: &str, callback: &Try) -> bool {
+    let opens = |(request, one): &(Request, Try)| {
+        matches!(request, Request::Transition(posted, _) if posted == id)
+            && one.told <= callback.asked
+            && run.is_kept(one)
+    };
+    !log.may_be_retired() && log.tries.iter().any(opens)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use super::super::ordered::tests::{followed, log};
     use super::super::tests::{lost, sound, tried};
     use super::*;
+    use crate::history::git_log::CallbackForm;
 
     #[test]
     fn a_false_409_is_found() {
@@ -46,5 +84,16 @@ mod tests {
         let mut run = sound();
         run.seen.false_words.push("n1 said that it has t-1".into());
         assert_eq!(broken(&run).len(), 1);
+    }
+
+    #[test]
+    fn a_refused_callback_is_found_if_its_ref_was_open() {
+        let mut logs = followed();
+        let refused = Outcome::Refused { problem: "409 unknown-pending-ref".into(), is_final: true };
+        let one = Try { asked: Duration::from_secs(3), ..tried(2, refused) };
+        log(&mut logs).tries.push((Request::Callback("c-1".into(), CallbackForm::NewId), one));
+        let told = ["n2 refused the callback of c-1 for good: 409 unknown-pending-ref"];
+        assert_eq!(broken_in_logs(&sound(), &logs), told);
+        assert_eq!(broken_in_logs(&Run { losses: vec![lost(1, 2)], ..sound() }, &logs), [""; 0], "its disk is gone");
     }
 }

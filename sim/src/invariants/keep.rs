@@ -1,6 +1,7 @@
 //! What was acknowledged is there, at every node, as it was posted (*Keep*).
 
 use super::{Run, is_retired};
+use crate::history::git_log::{CallbackForm, Dating, GitLog, GitLogs, Request, Shown};
 
 /// Acknowledged transitions that a node does not show, or shows otherwise. Those of artifacts that are retired are another matter
 /// ([`super::gone`]).
@@ -21,9 +22,38 @@ pub fn broken(run: &Run) -> Vec<String> {
     broken
 }
 
+/// Acknowledged commits, times and callbacks that a node does not show. Artifacts that may be retired are a matter of *ordered*.
+pub(super) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<String> {
+    let (nothing, mut broken) = (Shown::default(), Vec::new());
+    for (log, view) in logs.viewed().filter(|(log, _)| !log.may_be_retired()) {
+        let shown = view.shown.as_ref().unwrap_or(&nothing);
+        let kept = log.tries.iter().filter(|(_, one)| run.is_kept(one));
+        let missing = kept.filter_map(|(request, _)| missing_of(request, log, shown));
+        broken.extend(missing.map(|what| format!("{what} was acknowledged, and n{} does not show it", view.node)));
+    }
+    broken.sort_unstable();
+    broken.dedup();
+    broken
+}
+
+fn missing_of(request: &Request, log: &GitLog, shown: &Shown) -> Option<String> {
+    let (id, dating) = match request {
+        Request::Callback(id, _) if shown.refs.get(id) != Some(&true) => return Some(format!("the callback of {id}")),
+        Request::Transition(id, dating) | Request::Callback(id, CallbackForm::SameId(dating)) => (id, *dating),
+        Request::Callback(_, CallbackForm::NewId) | Request::Retirement(_) => return None,
+    };
+    let commit = log.commit(id)?;
+    match shown.history.iter().find(|(listed, _)| listed == id) {
+        None => Some(id.clone()),
+        Some((_, time)) if dating == Dating::Timed && *time != Some(commit.time) => Some(format!("the time of {id}")),
+        Some(_) => (commit.opens_ref && !shown.refs.contains_key(id)).then(|| format!("the ref of {id}")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{lost, sound};
+    use super::super::ordered::tests::{followed, log, shown};
+    use super::super::tests::{lost, sound, tried};
     use super::*;
     use crate::history::Outcome;
 
@@ -42,5 +72,17 @@ mod tests {
         let mut run = sound();
         run.copies[0].artifacts.get_mut("a").unwrap().transitions[0].status = "old".into();
         assert_eq!(broken(&run).len(), 1);
+    }
+
+    #[test]
+    fn a_lost_commit_time_or_callback_is_detected() {
+        let mut logs = followed();
+        assert_eq!(broken_in_logs(&sound(), &logs), [""; 0]);
+        shown(&mut logs).history = vec![("c-1".into(), None)];
+        log(&mut logs).tries.push((Request::Callback("c-1".into(), CallbackForm::NewId), tried(1, Outcome::Stands)));
+        let missing = ["c-2", "the callback of c-1", "the time of c-1"];
+        let missing = missing.map(|what| format!("{what} was acknowledged, and n1 does not show it"));
+        assert_eq!(broken_in_logs(&sound(), &logs), missing);
+        assert_eq!(broken_in_logs(&Run { losses: vec![lost(1, 9)], ..sound() }, &logs), [""; 0], "its disk is gone");
     }
 }

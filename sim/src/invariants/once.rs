@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Run;
+use crate::history::git_log::{Commit, GitLogs};
 
 /// Transitions a node shows twice, or that no client posted.
 #[must_use]
@@ -22,8 +23,26 @@ pub fn broken(run: &Run) -> Vec<String> {
     broken
 }
 
+/// The same for the artifacts that follow git logs.
+pub(super) fn broken_in_logs(logs: &GitLogs) -> Vec<String> {
+    let mut broken = Vec::new();
+    for (log, view) in logs.viewed() {
+        let mut met = BTreeSet::new();
+        for (id, _) in view.shown.iter().flat_map(|shown| &shown.history) {
+            if !met.insert(id) {
+                broken.push(format!("n{} shows {id} twice", view.node));
+            }
+            if log.commit(id).is_none() && !log.commits.iter().map(Commit::callback_id).any(|other| other == *id) {
+                broken.push(format!("n{} shows {id}, which is not in the log of {}", view.node, log.artifact));
+            }
+        }
+    }
+    broken
+}
+
 #[cfg(test)]
 mod tests {
+    use super::super::ordered::tests::{followed, shown};
     use super::super::tests::sound;
     use super::*;
 
@@ -36,5 +55,12 @@ mod tests {
         assert_eq!(broken(&run), ["n1 shows t-1 twice"]);
         run.seen.posted.clear();
         assert!(broken(&run).contains(&"n2 shows t-1, which nobody posted".to_owned()));
+    }
+
+    #[test]
+    fn a_duplicated_or_foreign_commit_is_detected() {
+        let mut logs = followed();
+        shown(&mut logs).history.extend(["c-1-callback", "c-1", "c-9"].map(|id| (id.to_owned(), None)));
+        assert_eq!(broken_in_logs(&logs), ["n1 shows c-1 twice", "n1 shows c-9, which is not in the log of g"]);
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use http::Method;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use serde_json::Value;
 
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask};
@@ -102,8 +103,12 @@ async fn look_at_state(clients: &Clients, artifact: &str) {
         return;
     };
     let token = body["committed_version"].as_str().unwrap_or_default();
-    let state = format!("{} {}", body["status"], body["produced_refs"]);
-    clients.history.saw_state(clients.nearest, artifact, token, &state);
+    clients.history.saw_state(clients.nearest, artifact, token, &state_of(&body));
+}
+
+/// The part of a projection that its token stands for.
+pub(super) fn state_of(projection: &Value) -> String {
+    format!("{} {}", projection["status"], projection["produced_refs"])
 }
 
 async fn look_at_metrics(clients: &Clients) {

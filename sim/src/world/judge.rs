@@ -2,11 +2,12 @@
 //! write; and writes down what they show.
 
 mod deployments;
+mod git_logs;
 mod pulling;
 mod queues;
 mod whereabouts;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
+use crate::history::git_log::Stage;
 use crate::history::ledger::{LedgerCopy, Written};
 use crate::history::validation::QueueHistory;
 use crate::history::{History, Outcome, Try};
@@ -122,14 +124,19 @@ impl Judge {
             }
         }
         self.find(|found| found.converged = Some(now() - begun));
+        self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
             if let Err(problem) = self.write(node).await {
                 self.find(|found| found.troubles.push(format!("n{node} takes no write: {problem}")));
             }
         }
+        let is_replayed = self.replay_git_logs().await;
         if timeout(calm, self.agreeing()).await.is_err() {
             self.find(|found| found.troubles.push("the nodes do not come to agree on a last write".to_owned()));
             return;
+        }
+        if is_replayed {
+            self.view_git_logs(Stage::Replayed).await;
         }
         if let Err(error) = self.judge_ledger().await {
             self.find(|found| found.troubles.push(format!("{error:#}")));
@@ -245,12 +252,14 @@ impl Judge {
         Err(last)
     }
 
-    /// All that a node shows.
+    /// All that a node shows, but for the artifacts of git logs.
     async fn copy_of(&self, node: u8) -> anyhow::Result<Copy> {
         let mut copy = Copy { node, ..Copy::default() };
         for projection in self.listed(node, "/projections").await? {
             let id = text(&projection, "artifact_id");
-            copy.artifacts.insert(id.clone(), self.artifact(node, &id).await?);
+            if !self.history.git_logs().logs.contains_key(&id) {
+                copy.artifacts.insert(id.clone(), self.artifact(node, &id).await?);
+            }
         }
         Ok(copy)
     }
@@ -264,12 +273,11 @@ impl Judge {
         };
         let transitions =
             self.listed(node, &format!("/projections/{id}/transitions")).await?.iter().map(shown).collect();
-        let refs = projection["produced_refs"].as_array().into_iter().flatten();
         Ok(Artifact {
             token: text(&projection, "committed_version"),
             status: text(&projection, "status"),
             transitions,
-            refs: refs.map(|one| (text(one, "idempotency_key"), one["kind"] == "resolved")).collect(),
+            refs: refs_of(&projection),
         })
     }
 
@@ -401,6 +409,12 @@ impl Judge {
 
 fn text(value: &Value, field: &str) -> String {
     value[field].as_str().unwrap_or_default().to_owned()
+}
+
+/// The keys of a projection's refs, and whether they are resolved.
+fn refs_of(projection: &Value) -> BTreeMap<String, bool> {
+    let refs = projection["produced_refs"].as_array().into_iter().flatten();
+    refs.map(|one| (text(one, "idempotency_key"), one["kind"] == "resolved")).collect()
 }
 
 fn written(event: &Value) -> Written {

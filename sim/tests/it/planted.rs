@@ -9,7 +9,7 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 38] = [
+const FOUND: [(&str, &[&str], &str); 40] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
@@ -48,6 +48,8 @@ const FOUND: [(&str, &[&str], &str); 38] = [
     ("backlog-in-memory", &["where", "--seed", "3"], "reported"),
     ("backlog-loses-time", &["where", "--seed", "4"], "reported"),
     ("left-out-is-green", &["validation", "--seed", "1"], "green"),
+    ("arrival-wins", &["flapping-link", "--seed", "1"], "ordered"),
+    ("callback-sets-status", &["flapping-link", "--seed", "1"], "ordered"),
 ];
 
 #[test]
