@@ -57,7 +57,7 @@ bugs! {
     TombstoneCollectedEarly = "tombstone-collected-early",
     /// Of sixteen ranges anti-entropy compares fifteen. Breaks *converge*.
     BucketSkipped = "bucket-skipped",
-    /// The heads of artifacts are committed apart from their facts: a crash may come in between. Breaks *converge* and *keep*.
+    /// The heads of artifacts are committed apart from their facts: a crash may come in between. Breaks *converge*, *keep* or *live*.
     BatchHalfApplied = "batch-half-applied",
     /// A new relay does not get the earlier facts, as if its predecessor had passed them all on. Breaks *honest*: answers are older than
     /// they say; and *keep* where members' disks are waited for.
