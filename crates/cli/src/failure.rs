@@ -269,52 +269,44 @@ fn hints(error: &Error) -> Vec<&'static str> {
         Cause::UnexpectedAnswer { .. } => hints.push("Is a Plimsoll node running there? Check --url."),
         _ => {}
     }
-    match error.kind() {
-        Some(Kind::Unauthenticated) => hints.push("Set PLIMSOLL_TOKEN to an API token of this node."),
-        Some(Kind::Forbidden) => hints.push("Set PLIMSOLL_TOKEN to an API token with the required scope."),
-        Some(Kind::NotProjected) => hints.push("List the artifacts on this node: plimsoll list"),
-        Some(Kind::ProjectionMoved) => hints.push("Read the artifact again before you post: plimsoll get ID"),
-        Some(Kind::TransitionConflict) => hints.push("Use a new transition_id for different content."),
+    hints.extend(hint_for_kind(error));
+    hints
+}
+
+fn hint_for_kind(error: &Error) -> Option<&'static str> {
+    Some(match error.kind() {
+        Some(Kind::Unauthenticated) => "Set PLIMSOLL_TOKEN to an API token of this node.",
+        Some(Kind::Forbidden) => "Set PLIMSOLL_TOKEN to an API token with the required scope.",
+        Some(Kind::NotProjected) => "List the artifacts on this node: plimsoll list",
+        Some(Kind::ProjectionMoved) => "Read the artifact again before you post: plimsoll get ID",
+        Some(Kind::TransitionConflict) => "Use a new transition_id for different content.",
         Some(Kind::UnknownPendingRef) => {
-            hints.push(
-                "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it.",
-            );
+            "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it."
         }
         Some(Kind::PositionGone) => {
-            hints.push(
-                "Read the list again (plimsoll list --all), then watch without --from. For events, leave out --since.",
-            );
+            "Read the list again (plimsoll list --all), then watch without --from. For events, leave out --since."
         }
         Some(Kind::UnderReplicated) if error.outcome() == Outcome::Applied => {
-            hints.push("Without --ack, the command does not wait for other members.");
+            "Without --ack, the command does not wait for other members."
         }
-        Some(Kind::UnderReplicated) => hints.push("See which members the node can reach: plimsoll status"),
-        Some(Kind::NoSuchMember) => hints.push("List the members: plimsoll members"),
-        Some(Kind::MemberConnected) => hints.push("Run plimsoll leave on that node, or stop it first."),
-        Some(Kind::VersionRequired) => {
-            hints.push("Read it with plimsoll directive get, then give its version with --if-match.");
-        }
-        Some(Kind::OtherVersion) => {
-            hints.push("Its version is not the one that you gave: read it again before you replace it.");
-        }
-        Some(Kind::LedgerNotFormed) => hints.push("Form it once, on any node: plimsoll ledger init"),
+        Some(Kind::UnderReplicated) => "See which members the node can reach: plimsoll status",
+        Some(Kind::NoSuchMember) => "List the members: plimsoll members",
+        Some(Kind::MemberConnected) => "Run plimsoll leave on that node, or stop it first.",
+        Some(Kind::VersionRequired) => "Read it with plimsoll directive get, then give its version with --if-match.",
+        Some(Kind::OtherVersion) => "Its version is not the one that you gave: read it again before you replace it.",
+        Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll ledger init",
         Some(Kind::UpgradeNeeded) => {
-            hints.push("Upgrade all members, and forget those that will not come back. List them: plimsoll members");
+            "Upgrade all members, and forget those that will not come back. List them: plimsoll members"
         }
         Some(Kind::AheadOfClock) => {
-            hints.push(
-                "Compare the clocks of the writer and the node. The same command succeeds once that time has come.",
-            );
+            "Compare the clocks of the writer and the node. The same command succeeds once that time has come."
         }
-        Some(Kind::NoMajority) => hints.push("See which members are missing: plimsoll status"),
-        Some(Kind::NotReady) => {
-            hints.push("The same command may succeed later; plimsoll status shows the reason.");
-        }
-        Some(Kind::NotYetReplicated) => hints.push("Wait longer: --wait accepts up to 60 seconds."),
-        _ if error.is_transient() => hints.push("The same command may succeed later."),
-        _ => {}
-    }
-    hints
+        Some(Kind::NoMajority) => "See which members are missing: plimsoll status",
+        Some(Kind::NotReady) => "The same command may succeed later; plimsoll status shows the reason.",
+        Some(Kind::NotYetReplicated) => "Wait longer: --wait accepts up to 60 seconds.",
+        _ if error.is_transient() => "The same command may succeed later.",
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

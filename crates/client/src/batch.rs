@@ -3,8 +3,9 @@
 //! Order matters within an artifact: of two transitions the one accepted later decides the status. So the lines that
 //! need another attempt go in their order, and a line is *not* sent again once a later transition of its artifact was
 //! accepted: it would be stamped after that one and put an old status over a newer. Such a line keeps its transient
-//! answer, for its owner to look at. A line with `occurred_at`, and a callback without a status, are safe in any order. A node ends a batch at the first line that it may take later, so that this hardly
-//! happens: what follows has no answer, and goes with that line into the next attempt.
+//! answer, for its owner to look at. A node ends a batch at the first line that it may take later, so that this hardly
+//! happens: what follows has no answer, and goes with that line into the next attempt. A line with `occurred_at`, and a
+//! callback without a status, are safe in any order, and always sent again.
 //!
 //! The next attempt may be at another node. What was accepted there or here is one transition, so nothing is lost or
 //! doubled. But the order has to hold over both nodes' clocks, and the other one may be behind: see

@@ -120,7 +120,7 @@ impl Client {
     }
 
     /// Like [`Client::history_even_if_retired`], where an artifact that has come back is also answered with its latest
-    /// `retirement`, and the transitions which that has hidden.
+    /// `retirement`, and the transitions that the retirement hides.
     ///
     /// # Errors
     /// As of [`Client::projection`].

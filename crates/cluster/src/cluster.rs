@@ -112,6 +112,14 @@ impl Cluster {
         earlier_releases::has_any(&self.context)
     }
 
+    /// The other members that have such a release.
+    pub fn earlier_releases(&self) -> Vec<NodeId> {
+        self.context.roster.view(|peers| {
+            let earlier = peers.iter().filter(|(_, peer)| earlier_releases::is_earlier(&peer.entry));
+            earlier.map(|(node, _)| *node).collect()
+        })
+    }
+
     /// Starts or ends a test partition between this node and all its peers.
     pub fn set_cut(&self, is_cut: bool) {
         tracing::warn!(is_cut, "the test partition of this node was switched");

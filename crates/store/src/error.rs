@@ -92,7 +92,7 @@ pub enum WriteError {
     #[error("{field} is {time}, and this node's clock shows {now}: it is {drift}")]
     AheadOfClock { field: &'static str, time: UnixNanos, now: UnixNanos, drift: DriftExceeded },
     /// A member with an earlier release would merge the post differently. Nothing was stored.
-    #[error("{feature} needs all members to be upgraded, and one of them has an earlier release")]
+    #[error("{feature} needs all members to be upgraded, and some have an earlier release")]
     UpgradeNeeded { feature: &'static str },
     /// The stamp of a replica's fact lies in the future. Nothing was stored, no clock has moved.
     #[error("the timestamp is {0}")]

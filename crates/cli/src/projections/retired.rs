@@ -40,7 +40,7 @@ impl State {
             let page = match client.hidden_history(artifact_id, &query).await {
                 Ok(page) => page,
                 Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Self::Unknown),
-                Err(error) => return Err(Failure::request(format!("read the history of {artifact_id:?}"))(error)),
+                Err(error) => return Err(unreadable(format!("read the history of {artifact_id:?}"), error)),
             };
             let changed = || Failure::Passing { detail: format!("{artifact_id:?} changed while its history was read") };
             let mut so_far = match (fold, page.retirement) {
@@ -103,6 +103,14 @@ pub(super) fn key_of(produced: &ProducedRef) -> (&str, &str) {
     let (ProducedRef::Pending { target_repo, idempotency_key }
     | ProducedRef::Resolved { target_repo, idempotency_key, .. }) = produced;
     (target_repo, idempotency_key)
+}
+
+/// The failure of a read of retirements. An earlier release knows neither their route nor their parameters.
+pub(super) fn unreadable(tried: String, error: Error) -> Failure {
+    let is_old = matches!(error.kind(), Some(Kind::BadRequest | Kind::NoSuchRoute));
+    let hint = is_old
+        .then(|| "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.".into());
+    Failure::Request { tried, error, hint }
 }
 
 /// The failure of a read. If the artifact was not found because it is retired, its hint says so.

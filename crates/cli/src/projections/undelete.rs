@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use self::plan::Plan;
 use super::arguments::UndeleteArguments;
-use super::retired::{Life, PAGE_ITEMS, State, count_refs, when_and_who};
+use super::retired::{Life, PAGE_ITEMS, State, count_refs, unreadable, when_and_who};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -31,6 +31,9 @@ pub(crate) const RETRY: RetryPolicy = RetryPolicy {
     budget: Duration::from_secs(25),
     attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
 };
+
+/// What the ids of this command's transitions begin with.
+pub(super) const ID_PREFIX: &str = "undelete-";
 
 /// Enough for the node to sync several posts together.
 const ARTIFACTS_AT_ONCE: usize = 16;
@@ -91,7 +94,7 @@ impl Undelete<'_> {
         let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
         loop {
             let page = self.client.retirements(Some(&since), author, &query).await;
-            let page = page.map_err(Failure::request("list the retired artifacts"))?;
+            let page = page.map_err(|error| unreadable("list the retired artifacts".to_owned(), error))?;
             targets.extend(page.items.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))));
             query.page = page.next;
             if query.page.is_none() {
@@ -246,7 +249,7 @@ impl Outcome {
             Self::NotRetired => format!("left {artifact_id} alone: it is not retired"),
             Self::Unknown => cannot("this node has no such artifact, retired or not"),
             Self::Purged(retirement) => cannot(&format!(
-                "it was retired {}, and its transitions are purged. Post them again with new ids and without times, or use a backup",
+                "it was retired {}, and its transitions are purged, or hidden by an earlier retirement. Post them again with new ids and without times, or use a backup",
                 when_and_who(retirement)
             )),
             Self::RetiredAgain => cannot("it came back and was retired again meanwhile"),

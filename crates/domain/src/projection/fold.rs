@@ -176,7 +176,7 @@ impl Projection {
     /// Takes a stored transition out of the state, as if it had never arrived. The stamp of the token stays. `rows` has loaded each of its
     /// refs.
     ///
-    /// `successor` is the fact that is applied in its place next. A ref on which that has the same effect is left alone.
+    /// `successor` is the fact that is applied in its place next. A ref is left alone if the successor says the same about it.
     ///
     /// # Errors
     /// As [`Projection::merge`].

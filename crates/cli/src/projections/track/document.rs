@@ -12,7 +12,22 @@ pub(super) const TOP_BYTES: usize = 8 << 10;
 const STATUS_BYTES_MAX: usize = 64;
 
 /// Beside *Status* in the first row of a table, these name a second column. Any other word there is a status.
-const COLUMNS: [&str; 8] = ["author", "authors", "date", "definition", "description", "meaning", "owner", "version"];
+const COLUMNS: [&str; 14] = [
+    "author",
+    "authors",
+    "created",
+    "date",
+    "deciders",
+    "definition",
+    "description",
+    "last updated",
+    "meaning",
+    "owner",
+    "reviewers",
+    "type",
+    "updated",
+    "version",
+];
 
 /// The name under which documents have their status, in lower case.
 #[derive(Debug, Clone)]
@@ -98,12 +113,12 @@ struct Part<'a> {
 
 impl Part<'_> {
     fn find(&self, mut lines: &[&str]) -> Option<String> {
-        let mut has_prose = false;
+        let (mut has_prose, mut has_title) = (false, false);
         while let [line, below @ ..] = lines {
             let trimmed = line.trim();
             let mut skipped = comment_lines(lines);
             if let Some(length) = fenced_lines(trimmed, below) {
-                // Some projects put their header block into a fence. After prose, a fence is an example.
+                // Some projects put their header block into a fence. After prose, or in a later section, a fence is an example.
                 let header = if has_prose { None } else { self.find(&below[..length]) };
                 if header.is_some() {
                     return header;
@@ -114,8 +129,11 @@ impl Part<'_> {
                 if let Some(status) = status.filter(|status| !status.is_empty()) {
                     return Some(status);
                 }
-                has_prose |= !trimmed.is_empty() && heading(trimmed, below).is_none() && !is_rule(trimmed);
-                skipped = 1 + if opens_literal_block(trimmed) { nested(line, below).len() } else { 0 };
+                has_prose |= match heading(trimmed, below).filter(|_| !is_rule(trimmed)) {
+                    Some(title) => std::mem::replace(&mut has_title, true) && !title.eq_ignore_ascii_case("preamble"),
+                    None => !trimmed.is_empty() && !is_rule(trimmed),
+                };
+                skipped = 1 + if opens_literal_block(trimmed, below) { nested(line, below).len() } else { 0 };
             }
             lines = lines.get(skipped..)?;
         }
@@ -140,7 +158,10 @@ impl Part<'_> {
         }
         let value = self.after_name(trimmed).and_then(|value| self.value(value, line, below));
         // A label on a line of its own is as good as a heading.
-        let is_label = || trimmed.starts_with(['*', '_']) || trimmed.starts_with(char::is_uppercase);
+        // A link is an entry of a table of contents.
+        let is_label = || {
+            trimmed.starts_with(|first: char| "*_".contains(first) || first.is_uppercase()) && !trimmed.contains('[')
+        };
         let below_label = || self.first_line(below).filter(|line| !is_other_field(line));
         value.or_else(|| if is_label() && self.field.is(trimmed) { below_label() } else { None })
     }
@@ -192,6 +213,9 @@ impl Part<'_> {
             }
             if let Some(value) = self.after_name(line) {
                 return self.value(value, line, &[]);
+            }
+            if words(item).starts_with("Date:") {
+                continue;
             }
             // In a file of YAML, the heading was a comment.
             if heading(line, below).is_some() || line.starts_with('|') || is_data_key(line) {
@@ -281,9 +305,12 @@ fn nested<'a, 'b>(line: &str, below: &'a [&'b str]) -> &'a [&'b str] {
     &below[..below.iter().take_while(|other| is_nested(other)).count()]
 }
 
-/// Whether the indented lines below are a text of YAML, or code in reStructuredText.
-fn opens_literal_block(line: &str) -> bool {
-    let is_code = line.starts_with(".. code") || line.ends_with("::") && !line.starts_with(".. ");
+/// Whether the indented lines below are a text of YAML, or code: after `::` in reStructuredText, or after `For example:` in Markdown.
+fn opens_literal_block(line: &str, below: &[&str]) -> bool {
+    let is_indented_code = matches!(below, [blank, code, ..] if blank.trim().is_empty() && code.starts_with("    "));
+    let introduces =
+        line.ends_with(':') && line.contains(' ') && line.starts_with(char::is_uppercase) && is_indented_code;
+    let is_code = introduces || line.starts_with(".. code") || line.ends_with("::") && !line.starts_with(".. ");
     is_code || line.split_once(": ").is_some_and(|(_, value)| is_block_scalar(value.trim()))
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use plimsoll_client::UnixNanos;
 
 use super::timeline::{Change, Date, Timeline};
+use crate::projections::undelete;
 
 /// What the ids of this command's transitions begin with.
 const ID_PREFIX: &str = "track-";
@@ -54,7 +55,8 @@ pub(super) struct Difference {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Remedy {
     /// The winner is from an earlier commit of this same history. That happens if a shallow clone has posted the later commit first: it
-    /// could not know how many nanoseconds to add, and a repeat never moves a transition forward.
+    /// could not know how many nanoseconds to add, and a repeat never moves a transition forward. Or the last commit was posted while its
+    /// date was still in the future, and is now the latest.
     Reorder(Transition),
     /// The winner is from another history. Only the user knows whether that is newer, or was overwritten.
     Force(Transition),
@@ -93,15 +95,19 @@ pub(super) fn transitions(timeline: &Timeline, stored: Option<&Stored>) -> Vec<T
 
 /// `None` if the store has the status of the file.
 pub(super) fn difference(timeline: &Timeline, stored: &Stored) -> Option<Difference> {
-    let remedy = match stored.winner() {
-        Some(winner) if winner.status == timeline.status() => return None,
-        Some(winner) if winner.is_tracked() => {
-            let correction = Transition {
-                artifact: timeline.artifact.clone(),
-                id: id(timeline, timeline.last(), &winner.id),
-                status: timeline.status().to_owned(),
-                time: winner.time.after(NANOSECOND),
-            };
+    let last = timeline.last();
+    let correction = |corrected: &str, time| {
+        let (artifact, status) = (timeline.artifact.clone(), last.status.clone());
+        Transition { artifact, id: id(timeline, last, corrected), status, time }
+    };
+    let decided_at = stored.winner().map(|winner| winner.time).or(stored.retired_at);
+    let remedy = match (stored.winner(), last.date) {
+        (Some(winner), _) if winner.status == last.status => return None,
+        (_, Date::Past(time)) if !last.is_cut_off && decided_at.is_some_and(|decided_at| decided_at < time) => {
+            Remedy::Reorder(correction("its own date", time))
+        }
+        (Some(winner), _) if winner.is_tracked() => {
+            let correction = correction(&winner.id, winner.time.after(NANOSECOND));
             let is_ancestor = timeline.changes.iter().any(|change| id(timeline, change, "") == winner.id);
             if is_ancestor { Remedy::Reorder(correction) } else { Remedy::Force(correction) }
         }
@@ -122,8 +128,9 @@ fn id(timeline: &Timeline, change: &Change, corrected: &str) -> String {
 }
 
 impl Transition {
+    /// An undelete only repeats an earlier status. If it counted as another writer, no shallow clone would update the artifact again.
     fn is_tracked(&self) -> bool {
-        self.id.starts_with(ID_PREFIX)
+        self.id.starts_with(ID_PREFIX) || self.id.starts_with(undelete::ID_PREFIX)
     }
 }
 

@@ -89,7 +89,7 @@ impl<'a> Report<'a> {
                 "transition_id": winner.as_ref().map(|winner| &winner.id),
             });
             self.printer.remark_or(&value, || match (winner, remedy) {
-                (None, _) => format!("{artifact}: {in_git:?} in git, but retired in the store"),
+                (None, _) => format!("{artifact}: {in_git:?} in git, but retired in the store; see plimsoll undelete"),
                 (Some(Transition { status, id, .. }), Remedy::None) => {
                     format!("{artifact}: {in_git:?} in git, but {status:?} in the store, by another writer ({id})")
                 }

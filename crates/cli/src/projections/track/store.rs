@@ -94,7 +94,9 @@ impl Store<'_> {
         let advice = match (problem.known_kind(), problem.field.as_deref()) {
             (Some(Kind::UpgradeNeeded), _) => Some(OLD_RELEASE),
             (_, Some("occurred_at")) if self.is_of_an_old_release().await => Some(OLD_RELEASE),
-            (_, Some("occurred_at")) => Some("The clock of this machine is ahead of the node's: set it right."),
+            (_, Some("occurred_at")) => {
+                Some("The clock of this machine is ahead of the node's: correct whichever is wrong.")
+            }
             _ => None,
         };
         let advice = advice.map(|advice| format!("\n  {advice}")).unwrap_or_default();

@@ -11,9 +11,8 @@ use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_client::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, UnixNanos};
 
 use super::super::retired::{Life, key_of};
+use super::ID_PREFIX;
 use crate::failure::Failure;
-
-const PREFIX: &str = "undelete-";
 
 /// 128 bits of a digest.
 const NAME_DIGITS: usize = 32;
@@ -31,7 +30,7 @@ impl Plan {
         let retired_at = UnixNanos::parse(&retirement.retired_at).context("the retirement has no time")?;
         let content = serde_json::to_vec(&(&retirement.artifact_id, &retirement.stamp, status, refs));
         let digest = blake3::hash(&content.context("cannot write the refs as JSON")?).to_hex();
-        let name = format!("{PREFIX}{}", &digest[..NAME_DIGITS]);
+        let name = format!("{ID_PREFIX}{}", &digest[..NAME_DIGITS]);
         let parts = parts(refs);
         let count = parts.len();
         let mut transitions = (1..).zip(parts).map(|(number, refs)| {

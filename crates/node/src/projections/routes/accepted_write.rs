@@ -17,9 +17,22 @@ use crate::http::error::ApiError;
 
 /// Counts the outcome of a write in the metrics, and converts its error.
 pub(super) fn count_outcome(app: &App, outcome: Result<Accepted, WriteError>) -> Result<Accepted, ApiError> {
-    let accepted = outcome.map_err(ApiError::from).inspect_err(|error| app.metrics.refused(&error.problem))?;
+    let accepted =
+        outcome.map_err(|error| problem(app, error)).inspect_err(|error| app.metrics.refused(&error.problem))?;
     app.metrics.accepted(&accepted);
     Ok(accepted)
+}
+
+/// Names the members that have to be upgraded, if that is why a write was refused.
+fn problem(app: &App, error: WriteError) -> ApiError {
+    let cluster = app.cluster.as_ref().filter(|_| matches!(error, WriteError::UpgradeNeeded { .. }));
+    let mut error = ApiError::from(error);
+    let earlier: Vec<String> =
+        cluster.iter().flat_map(|cluster| cluster.earlier_releases()).map(|node| node.to_string()).collect();
+    if !earlier.is_empty() {
+        error.problem.detail = format!("{}: {}", error.problem.detail, earlier.join(", "));
+    }
+    error
 }
 
 /// Whether acknowledgements of this node's feed can confirm enough replicas, at one moment.

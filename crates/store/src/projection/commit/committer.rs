@@ -37,7 +37,7 @@ use crate::projection::range_fingerprints::{FactChange, RangeFingerprints};
 use crate::projection::shared::{Changed, Shared};
 
 /// The indexes of refs outlast their group, so that a replay by single posts builds each one once: for so many artifacts, and so long.
-const MENTIONS_MAX: usize = 16;
+const MENTIONS_MAX: usize = 256;
 const MENTIONS_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
@@ -196,7 +196,7 @@ impl Group<'_> {
         let same = known.as_ref().map(|known| &known.fact).filter(|known| known.transition().is_some());
         let merged = head.projection.merge((&mut rows, &mut mentions), same, fact, &history)?;
         if merged.merge == Merge::Duplicate {
-            self.keep_mentions(names, mentions);
+            self.keep_mentions(names, mentions, &head);
             return Ok(Accepted::unchanged(&head.projection, fact));
         }
         let accepted = Accepted { repeated: false, is_changed: true, ..Accepted::unchanged(&head.projection, fact) };
@@ -207,7 +207,7 @@ impl Group<'_> {
         self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
-        self.keep_mentions(names, mentions);
+        self.keep_mentions(names, mentions, &head);
         self.raise_format_for(fact);
         self.keep_reuse(reuse.unwrap_or_default());
         let usage = self.remove(tenant, &mut head, usage, removal);
@@ -228,8 +228,9 @@ impl Group<'_> {
         Ok(accepted)
     }
 
-    fn keep_mentions(&mut self, names: (TenantId, ArtifactId), mentions: Mentions) {
-        if mentions.is_loaded() {
+    /// A history that fits its head is quick to read again.
+    fn keep_mentions(&mut self, names: (TenantId, ArtifactId), mentions: Mentions, head: &StoredHead) {
+        if mentions.is_loaded() && head.history.apart.is_some() {
             self.state.mentions.insert(names, mentions);
         }
     }
@@ -247,7 +248,7 @@ impl Group<'_> {
         let removal = self.staging.removal(known)?;
         self.staging.put_refs(tenant, &artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
-        self.keep_mentions(names, mentions);
+        self.keep_mentions(names, mentions, &head);
         head.sequence = self.next_sequence();
         let usage = self.remove(tenant, &mut head, usage, Some(removal));
         self.set_usage(tenant, usage);

@@ -14,6 +14,21 @@ fn check(expected: Option<&str>, texts: &[&str]) {
 }
 
 #[test]
+fn contents_examples_and_dates_before_the_status_are_passed_over() {
+    check(
+        Some("Accepted"),
+        &[
+            "# Queues\n\n* [Status](#status)\n* [Context](#context)\n\n## Status\n\nAccepted\n",
+            "# Health\n\n## Example\n\n```\nstatus: ok\n```\n\n## Status\n\nAccepted\n",
+            "# Health\n\nAn example:\n\n    status: 404\n\n## Status\n\nAccepted\n",
+            "# Queues\n\n## Preamble\n\n```\nStatus: Accepted\n```\n",
+            "## Status\n\nDate: 2024-01-01\n\nAccepted\n",
+            "| Status | Created |\n|---|---|\n| Accepted | 2020 |\n",
+        ],
+    );
+}
+
+#[test]
 fn fields_are_found_in_all_usual_spellings() {
     check(
         Some("Last Call"),

@@ -81,3 +81,26 @@ fn the_remedy_depends_on_where_the_winner_is_from() {
     stored.history[0].id = "by-hand".to_owned();
     assert_eq!(remedy(&stored), Some(Remedy::None));
 }
+
+#[test]
+fn a_shallow_clone_updates_an_artifact_that_was_undeleted() {
+    let mut stored = store_of(&whole(&[("a", past(4))]));
+    stored.history[0].id = format!("{}0123-1-of-1", undelete::ID_PREFIX);
+    assert_eq!(times(&shallow(&[("b", past(5))]), Some(&stored)), [5 * SECOND]);
+}
+
+#[test]
+fn a_commit_that_was_posted_before_its_date_wins_once_that_has_passed() {
+    let mut stored = store_of(&whole(&[("a", past(1)), ("b", Date::Future { after: UnixNanos::new(SECOND) })]));
+    let by_hand = Transition {
+        id: "by-hand".to_owned(),
+        status: "c".to_owned(),
+        time: UnixNanos::new(5 * SECOND),
+        ..stored.history[0].clone()
+    };
+    stored.accept(&by_hand);
+    let timeline = whole(&[("a", past(1)), ("b", past(6))]);
+    let Some(Difference { remedy: Remedy::Reorder(correction), .. }) = difference(&timeline, &stored) else { panic!() };
+    stored.accept(&correction);
+    assert_eq!((correction.time.get(), difference(&timeline, &stored).is_none()), (6 * SECOND, true));
+}
