@@ -10,8 +10,10 @@ use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 
-use crate::host::TOKEN;
 use crate::net::{HTTP_PORT, Weather, connect};
+
+/// The token clients use.
+pub const TOKEN: &str = "simulated-secret-of-all-clients";
 
 /// How long an answer is waited for.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -18,14 +18,12 @@ use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+pub use crate::client::TOKEN;
 use crate::clock::HostClock;
 use crate::disk::{Disk, Files};
 use crate::history::Store;
 use crate::net::{HTTP_PORT, PEER_PORT, Port, Weather, Wires, address_of};
 use crate::scenario::Scenario;
-
-/// The token clients use.
-pub const TOKEN: &str = "simulated-secret-of-all-clients";
 
 /// The API token of another tenant, which must see none of the clients' data.
 pub const SPY: &str = "simulated-secret-of-somebody-else";
