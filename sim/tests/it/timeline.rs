@@ -21,6 +21,10 @@ const NASTY: &str = "</script><script>document.title = 'out'</script><img src=x 
 const DRIVER: &str = r#"
 const press = (key) => document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
 const text = (id) => document.getElementById(id).textContent;
+// Timers run in virtual time and frames do not, so on a busy machine a frame would come after the timer that waits for it.
+window.requestAnimationFrame = (draw) => setTimeout(draw, 0);
+page.frame = null;
+page.paint();
 const frame = () => new Promise((done) => setTimeout(done, 50));
 (async () => {
   const seen = { title: document.title, scripts: document.scripts.length, images: document.images.length };
