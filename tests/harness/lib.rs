@@ -1,15 +1,18 @@
 //! What the black-box tests stand on: a node as a process, requests to it, and what a test may need of the machine; hosts
 //! with a network between them, a cluster of nodes on them, and what its clients saw; disks and clocks of their own for nodes.
 
+pub mod balancer;
 pub mod bucket;
 pub mod cli;
 pub mod clock;
 pub mod cluster;
 pub mod disk;
+pub mod distant_nodes;
 pub mod history;
 pub mod hosts;
 pub mod machine;
 pub mod node;
+mod slow_network;
 pub mod trace;
 pub mod trunk;
 

@@ -3,7 +3,9 @@
 use std::env;
 use std::fs::OpenOptions;
 use std::io::Write;
+use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 /// How often a crash test crashes: `PLIMSOLL_TEST_ROUNDS` times, or twice by default.
@@ -36,6 +38,19 @@ const LONG_ROUNDS: u32 = 20;
 #[must_use]
 pub fn takes_long() -> bool {
     rounds() >= LONG_ROUNDS
+}
+
+/// A free port at an address of loopback that belongs to this process, so that it stays free while its server is down.
+///
+/// # Panics
+/// If loopback has no such address.
+#[must_use]
+pub fn free_address() -> String {
+    static TAKEN: AtomicU8 = AtomicU8::new(0);
+    let [.., high, low] = std::process::id().to_be_bytes();
+    // Tests that choose their own address take it from 127.0.0.0/16.
+    let host = Ipv4Addr::new(127, 1 + TAKEN.fetch_add(1, Ordering::Relaxed) % 254, high, low);
+    TcpListener::bind((host, 0)).and_then(|listener| listener.local_addr()).expect("a port is free").to_string()
 }
 
 /// Says that a test did not run here, and why: `cargo verify` lists it.

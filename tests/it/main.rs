@@ -5,6 +5,7 @@
 mod access;
 mod archives;
 mod backup;
+mod balancer;
 mod bucket;
 mod circles;
 mod cli;

@@ -58,7 +58,7 @@ pub(crate) fn build(_: Depth) -> Result<(), Trouble> {
 
 pub(crate) fn end_to_end(depth: Depth) -> Result<(), Trouble> {
     install(&[("mkfs.ext4", "e2fsprogs"), ("losetup", "mount"), ("xfs_io", "xfsprogs")]);
-    install(&[("ip", "iproute2"), ("iptables", "iptables")]);
+    install(&[("ip", "iproute2"), ("iptables", "iptables"), ("/usr/sbin/nginx", "nginx-light")]);
     install(&[("/usr/sbin/sshd", "openssh-server"), ("git-lfs", "git-lfs"), ("curl", "curl")]);
     let mut tests = END_TO_END.command_with_own_mounts(depth);
     tests.env("PLIMSOLL_TEST_BINARY", tools::built("plimsoll"));
