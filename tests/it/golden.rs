@@ -181,6 +181,9 @@ fn golden_labels() {
     let horizon = Horizon { until: stamp(5).time, facts: Fingerprint { sum: u128::MAX / 3, count: 7 } };
     let stored = v1::StoredHorizon { reached: horizon, is_forgetting: true, promised: Some(Horizon::default()) };
     expect_record("horizon", &stored, &v1::encode_horizon(stored), |bytes| v1::decode_horizon(bytes).unwrap());
+    let closed = (stamp(4).time, vec![2, u16::MAX]);
+    let bytes = v1::encode_closed_time(closed.0, &closed.1);
+    expect_record("closed-time", &closed, &bytes, |bytes| v1::decode_closed_time(bytes).unwrap());
     let watermark = v1::StoredWatermark { incarnation: 7, sequence: 70_000 };
     let bytes = v1::encode_watermark(watermark);
     expect_record("watermark", &watermark, &bytes, |bytes| v1::decode_watermark(bytes).unwrap());
@@ -290,6 +293,10 @@ fn golden_frames_of_a_feed() {
     let idle = peer::Pulse { durable: 70_000, echo: None, facts: None, ready: false, relayed: Vec::new(), ..pulse };
     expect_downstream(1, "pulse", &Downstream::Pulse(pulse));
     expect_downstream(1, "pulse-idle", &Downstream::Pulse(idle));
+    let promises = [2, u64::MAX].map(|node| peer::Promise { node: NodeId::new(node), time: stamp(4).time });
+    expect_downstream(15, "promises", &Downstream::Promises(promises.into()));
+    let tip = peer::Tip { incarnation: 7, sequence: 70_003, facts: Fingerprint { sum: u128::MAX / 3, count: 848 } };
+    expect_frame(15, "tip", &tip, &peer::encode_tip(tip), peer::decode_tip);
     let upstream = peer::Upstream { sequence: 70_000, clock: stamp(4).time.get() };
     expect_frame(1, "upstream", &upstream, &peer::encode_upstream(&upstream), peer::decode_upstream);
 }

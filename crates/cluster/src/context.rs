@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::Fence;
-use plimsoll_store::projection::Projections;
+use plimsoll_store::projection::{ClosedTime, Projections};
 use plimsoll_wire::peer::FrameError;
 use plimsoll_wire::peer::v1::{Hello, RosterEntry};
 use tokio::sync::{mpsc, watch};
@@ -42,6 +42,8 @@ pub(crate) struct Context {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) roster: Roster,
     pub(crate) acks: Acks,
+    /// The closed time that is stored. It counts while some member has made no promise. Only `promises` changes it.
+    pub(crate) closed_time: Mutex<ClosedTime>,
     pub(crate) counters: Counters,
     /// Whether an operator has partitioned this node for a test. Stopping the node sets it too, to close all connections.
     pub(crate) cut: watch::Sender<bool>,

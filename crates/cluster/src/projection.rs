@@ -1,10 +1,11 @@
 //! Replication of the projection plane.
 //!
 //! Each node streams its log as a feed (`feed_out`), and follows the feeds of others (`feed_in`); `feed_choice` decides which.
-//! `anti_entropy` finds the facts that no feed delivers.
+//! `anti_entropy` finds the facts that no feed delivers. `promises` and `bookmarks` let a reader change nodes.
 
 pub mod acknowledging;
 pub(crate) mod anti_entropy;
+pub mod bookmarks;
 pub(crate) mod data_of_departed;
 pub(crate) mod earlier_releases;
 pub(crate) mod feed_choice;
@@ -12,6 +13,7 @@ pub(crate) mod feed_in;
 pub(crate) mod feed_out;
 pub(crate) mod horizon;
 pub(crate) mod joining;
+pub(crate) mod promises;
 pub mod read_repair;
 pub mod tokens_elsewhere;
 pub(crate) mod unacknowledged_feed;

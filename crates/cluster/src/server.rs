@@ -189,6 +189,7 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("roster", Some(_)) => roster(&context, claim, body).await,
         ("token", Some(_)) => token(&context, body).await,
         ("horizon", Some((peer, ..))) => horizon::answer(&context, *peer).await.map(whole).map_err(Refused::from),
+        ("tip", Some(_)) => feed_out::tip(&context).map(whole).map_err(Refused::from),
         ("held", Some(_)) => held(&context, body).await,
         ("covered", Some(_)) => covered(&context, body).await,
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),

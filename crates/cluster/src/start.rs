@@ -1,7 +1,7 @@
 //! Builds the context from the stored state, and starts and stops the tasks of the cluster.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use plimsoll_store::error::Fence;
 use plimsoll_store::options::WallClock;
@@ -28,7 +28,7 @@ use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
 use crate::options::ClusterOptions;
-use crate::projection::{anti_entropy, data_of_departed, joining, unacknowledged_feed};
+use crate::projection::{anti_entropy, data_of_departed, joining, promises, unacknowledged_feed};
 use crate::server;
 
 /// Stores the new generation before any task talks to a peer.
@@ -53,6 +53,7 @@ pub(crate) async fn start(
     let here = here(&options, &projections, address, generation);
     let knows_others = !kept.roster.is_empty();
     let identity = ClusterIdentity::read(&projections, kept.joined, knows_others)?;
+    let closed_time = Mutex::new(projections.stored_closed_time()?);
     let (failure_detector, inputs) = mpsc::channel(INPUTS_MAX);
     let context = Arc::new(Context {
         seeds: Seeds::new(options.seeds.clone()),
@@ -64,6 +65,7 @@ pub(crate) async fn start(
         lifecycle: Lifecycle::default(),
         roster: Roster::new(here, kept.roster),
         acks: Acks::default(),
+        closed_time,
         counters: Counters::default(),
         cut: watch::Sender::default(),
         failure_detector,
@@ -84,6 +86,9 @@ pub(crate) async fn start(
     }
     if kept.has_left {
         context.fence_gone();
+    }
+    if context.projections.is_restored()? {
+        context.roster.set_lacks_own_facts();
     }
     let snapshot = Snapshot::of(&context);
     roster_sync::store(&context).await?;
@@ -127,6 +132,7 @@ fn spawn_tasks(
     tasks.spawn(certificate_reload::watch(Arc::clone(context)));
     tasks.spawn(clock_fence::watch(Arc::clone(context)));
     tasks.spawn(unacknowledged_feed::run(Arc::clone(context)));
+    tasks.spawn(promises::run(Arc::clone(context)));
     tasks.spawn(joining::run(Arc::clone(context)));
     tasks
 }

@@ -61,7 +61,7 @@ pub struct MemberStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Freshness {
     /// All facts that are older than this are here. `None` if this node has not caught up, or has not heard of some member since it
-    /// started. A gone member counts until all its surviving facts are here.
+    /// started. A gone member counts until all its surviving facts are here, and so do this node's own after a restore.
     pub staleness: Option<Duration>,
     /// Other regions from which nothing has come lately.
     pub regions_missing: Vec<Region>,
@@ -105,8 +105,8 @@ impl Cluster {
         if self.context.lifecycle.awaits_contact() {
             return Freshness::default();
         }
-        // Until then there may be unknown members, and facts of members that have left.
-        let has_caught_up = self.context.lifecycle.is_ready();
+        // Until then there may be unknown members, and facts that no feed brings.
+        let has_caught_up = self.context.lifecycle.is_ready() && !self.context.roster.lacks_own_facts();
         self.context.roster.view(|peers| {
             let members = || peers.values().filter(|peer| !peer.entry.gone);
             let ages = peers.values().filter(|peer| peer.counts_for_staleness()).map(|peer| self.context.age_of(peer));

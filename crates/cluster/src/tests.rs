@@ -261,6 +261,7 @@ pub(crate) async fn converged(members: &[Member], facts: u64) {
 }
 
 mod age;
+mod closed_times;
 mod identities;
 mod meeting;
 mod order;

@@ -122,6 +122,9 @@ bugs! {
     ArrivalWins = "arrival-wins",
     /// A callback under the id of its transition makes that the latest one, and so brings its status back. Breaks *ordered*.
     CallbackSetsStatus = "callback-sets-status",
+    /// A node closes the time of its own latest fact, without the promises of the other members: a reader that changes nodes misses what was
+    /// on its way. Breaks *followed*.
+    ClosedTooEarly = "closed-too-early",
 }
 
 impl fmt::Display for Bug {

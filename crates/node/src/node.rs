@@ -150,6 +150,9 @@ fn open_store(
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
+    if platform.ledger.as_ref().is_some_and(|ledger| ledger.is_restored) {
+        Projections::set_restored(&*platform.engine, fresh)?;
+    }
     let (projections, writer) =
         Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform))?;
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))

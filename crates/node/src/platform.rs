@@ -50,7 +50,7 @@ pub struct LedgerStorage {
     pub engine: Arc<dyn Engine>,
     /// How many entries of the log stay on it when all nodes have applied them.
     pub log_kept: u64,
-    /// Whether it was put back from a backup.
+    /// Whether it was put back from a snapshot, and the projections with it.
     pub is_restored: bool,
 }
 

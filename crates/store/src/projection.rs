@@ -8,11 +8,14 @@
 //! | lists | `pages` |
 //! | an artifact's transitions, also after its retirement | `history` |
 //! | what has changed since | `feed` |
+//! | how a reader goes on at another node | `bookmark`, `closed_time` |
 //! | where replicas differ | `anti_entropy` |
 //! | how retired artifacts are purged | `purging` |
 //! | which rows there are on the disk | `layout`, `packed_facts` |
 
 pub(crate) mod anti_entropy;
+mod bookmark;
+mod closed_time;
 pub(crate) mod commit;
 pub(crate) mod conflicts;
 mod cursor_cache;
@@ -28,20 +31,23 @@ pub(crate) mod position;
 pub(crate) mod projections;
 pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
+mod restored;
 pub(crate) mod shared;
 mod stopwatch;
 
 pub use anti_entropy::RangeSummary;
+pub use bookmark::{Bookmark, NotABookmark, Portable};
+pub use closed_time::ClosedTime;
 pub use commit::client_writes::ARTIFACT_REFS_MAX;
 pub use commit::held_back::Series;
 pub use commit::losing_contents::REUSES_MAX;
 pub use commit::request::{Accepted, Delivery, Outcome, Post};
 pub use commit::writer::Writer;
-pub use cursor_cache::Cursor;
-pub use feed::{Changes, FactPage};
+pub use cursor_cache::{Cursor, CursorEntry, Presence};
+pub use feed::{Change, Changes, FactPage, Interest};
 pub use history::{Past, Retirement};
 pub use notes::NOTE_BYTES_MAX;
-pub use pages::{PAGE_ROWS_MAX, Page, Summary};
+pub use pages::{ListFilter, PAGE_ROWS_MAX, Page, Summary};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
 pub use shared::{ConflictCounts, Progress};

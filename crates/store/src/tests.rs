@@ -18,6 +18,7 @@ use crate::projection::commit::writer::Writer;
 use crate::projection::feed::FactPage;
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
+use crate::projection::{Changes, Interest, ListFilter};
 use crate::{Accepted, StoredIdentity};
 
 mod anti_entropy;
@@ -25,6 +26,7 @@ mod conflicts;
 mod durability;
 mod engine_recovery;
 mod faults;
+mod feed;
 mod formats;
 mod histories;
 mod hooked;
@@ -73,6 +75,11 @@ impl Fixture {
         let (store, writer) = Self::open(engine, 7, |_| {});
         tokio::spawn(writer.run_as_tasks(|| tokio::time::sleep(SYNC)));
         store
+    }
+
+    /// A page of all changes of the tenant.
+    async fn changes(&self, after: Position) -> Changes {
+        self.projections.changes(Interest { tenant: &self.tenant, prefix: "", seen: None }, after).await.unwrap()
     }
 
     /// Closes a store in paused time, and waits for the writer.

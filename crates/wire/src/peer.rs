@@ -18,6 +18,7 @@
 //! | 12 | reports from outside: deployments with a time, and the results of checks |
 //! | 13 | the results of builds for the projects of a monorepo |
 //! | 14 | facts of [version 3](crate::record::v3), and the question `covered` |
+//! | 15 | promises in feeds, and the question `tip` |
 
 pub mod blobs;
 pub mod ledger;
@@ -31,7 +32,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 14;
+pub const NEWEST: u16 = 15;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -65,6 +66,9 @@ pub const HAS_PROJECTS: u16 = 13;
 
 /// From this version on nodes know `occurred_at`, callbacks and authors.
 pub const HAS_PLACES: u16 = 14;
+
+/// From this version on nodes make [`v1::Promise`]s, and take each other's positions from readers.
+pub const HAS_PROMISES: u16 = 15;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

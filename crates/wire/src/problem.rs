@@ -33,6 +33,17 @@ pub struct Problem {
     pub field: Option<String>,
 }
 
+/// A [`Problem`] as it is sent, with the member that only `not-projected` has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProblemDocument {
+    /// The members of every problem.
+    #[serde(flatten)]
+    pub problem: Problem,
+    /// The version of an artifact that is retired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retired_version: Option<String>,
+}
+
 impl Problem {
     /// A problem of a kind, told in `detail`.
     #[must_use]

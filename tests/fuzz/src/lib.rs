@@ -76,6 +76,9 @@ pub fn record(data: &[u8]) {
     if let Ok(fingerprint) = v1::decode_fingerprint(data) {
         assert_eq!(v1::decode_fingerprint(&v1::encode_fingerprint(fingerprint)).ok(), Some(fingerprint));
     }
+    if let Ok(closed) = v1::decode_closed_time(data) {
+        assert_eq!(v1::decode_closed_time(&v1::encode_closed_time(closed.0, &closed.1)).ok(), Some(closed));
+    }
     if let Ok(watermark) = v1::decode_watermark(data) {
         assert_eq!(v1::decode_watermark(&v1::encode_watermark(watermark)).ok(), Some(watermark));
     }
@@ -164,6 +167,7 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, peer::decode_ask_token, |(tenant, artifact)| peer::encode_ask_token(tenant, artifact));
     reads_back(frame, peer::decode_token, |token| peer::encode_token(token.map(|token| token.to_text()).as_deref()));
     reads_back(frame, peer::decode_datagrams, peer::encode_datagrams);
+    reads_back(frame, peer::decode_tip, |tip| peer::encode_tip(*tip));
     reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));
     reads_back(frame, peer::decode_ask_held, |keys| peer::encode_ask_held(keys));
     reads_back(frame, peer::decode_ask_covered, |facts| peer::encode_ask_covered(facts));

@@ -3,9 +3,11 @@
 //! Entries survive restarts. A member that is down remains a member, and one that has left or was removed is remembered as *gone*.
 //! Rosters merge entry by entry, in any order: gone is final, and otherwise the greater generation wins.
 
+mod departures;
+
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
@@ -74,6 +76,12 @@ pub(crate) struct Peer {
     pub(crate) clock: ClockFilter,
     /// All facts that it had stamped by then are here. Never goes back (`feed_in`).
     as_of: Option<Moment>,
+    /// All facts that it has stamped up to this time are here, and it stamps no more as early (`feed_in`).
+    pub(crate) promised: Option<UnixNanos>,
+    /// How far all of its feed is here, with the facts that filters leave out (`bookmarks`).
+    pub(crate) fetched: Watermark,
+    /// Held while a read fetches from it, so that all waiting reads share one run (`bookmarks`).
+    pub(crate) fetching: Arc<tokio::sync::Mutex<()>>,
     /// How far the wall clock was ahead of the steady clock when `clock` got its latest sample.
     pub(crate) compared_wall_ahead: Skew,
     /// When its latest message arrived (any receiver).
@@ -103,6 +111,9 @@ impl Peer {
             heartbeat: None,
             clock: ClockFilter::default(),
             as_of: None,
+            promised: None,
+            fetched: Watermark::default(),
+            fetching: Arc::default(),
             compared_wall_ahead: Skew::default(),
             last_seen: None,
             is_replaced: false,
@@ -146,6 +157,8 @@ pub(crate) struct Roster {
     peers: Mutex<BTreeMap<NodeId, Peer>>,
     /// How many members have gone, as far as this node knows. Written under the lock of the peers.
     departures: AtomicU64,
+    /// Whether this node was restored, and other members may have facts that it has lost. That counts as a departure: of its former self.
+    lacks_own_facts: AtomicBool,
     changed: watch::Sender<()>,
     acknowledged: watch::Sender<()>,
 }
@@ -167,6 +180,7 @@ impl Roster {
             here,
             peers: Mutex::new(peers),
             departures: AtomicU64::new(gone as u64),
+            lacks_own_facts: AtomicBool::new(false),
             changed: watch::Sender::new(()),
             acknowledged: watch::Sender::new(()),
         }
@@ -328,33 +342,6 @@ impl Roster {
         );
         self.changed.send_replace(());
         true
-    }
-
-    /// The number of departures, and the connected members with which this node has not reconciled since the latest.
-    pub(crate) fn to_reconcile(&self) -> (u64, Vec<(NodeId, Link)>) {
-        let peers = self.lock();
-        let departures = self.departures.load(Ordering::Relaxed);
-        let is_due = peers.values().any(|peer| peer.entry.gone && peer.counts_for_staleness());
-        let due =
-            peers.iter().filter(|(_, peer)| is_due && !peer.entry.gone && peer.reconciled_departures < departures);
-        (departures, due.filter_map(|(node, peer)| Some((*node, peer.link.clone()?))).collect())
-    }
-
-    /// Records a reconciliation that began after this number of departures.
-    pub(crate) fn set_reconciled(&self, node: NodeId, departures: u64) {
-        self.update(node, |peer| peer.reconciled_departures = peer.reconciled_departures.max(departures));
-    }
-
-    /// Stops counting gone members for staleness once all others are reconciled. Returns whether none of them counts.
-    pub(crate) fn finish_departures(&self) -> bool {
-        let mut peers = self.lock();
-        let departures = self.departures.load(Ordering::Relaxed);
-        let has_compared = peers.values().all(|peer| peer.entry.gone || peer.reconciled_departures >= departures);
-        if has_compared {
-            peers.values_mut().filter(|peer| peer.entry.gone).for_each(|peer| peer.is_collected = true);
-        }
-        self.check(&peers);
-        has_compared || !peers.values().any(|peer| peer.entry.gone && peer.counts_for_staleness())
     }
 
     /// Refuses a node that is gone.

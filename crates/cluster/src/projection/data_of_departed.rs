@@ -3,6 +3,8 @@
 //! A gone member counts for staleness ([`crate::status::Freshness`]) until this node has reconciled with every other member since
 //! it learned of the departure. One of those has the facts, because a member leaves only after another one has fetched all its
 //! data.
+//!
+//! A node that was restored from a snapshot collects its own later facts in the same way.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,6 +35,11 @@ pub(crate) async fn run(context: Arc<Context>) {
         let mut tried: BTreeSet<NodeId> = due.iter().map(|(node, _)| *node).collect();
         compare_with(&context, departures, due).await;
         let is_over = context.roster.finish_departures();
+        if is_over && context.projections.is_restored().unwrap_or_default() {
+            tracing::info!("the node has all data back that the other members had");
+            // If this fails, the next start collects once more.
+            drop(context.projections.clear_restored().await);
+        }
         let again = Instant::now() + pause;
         pause = loop {
             tokio::select! {
@@ -53,6 +60,12 @@ pub(crate) async fn run(context: Arc<Context>) {
             }
         };
     }
+}
+
+/// Reconciles once with each connected member for which that is due.
+pub(crate) async fn compare_with_connected(context: &Context) {
+    let (departures, due) = context.roster.to_reconcile();
+    compare_with(context, departures, due).await;
 }
 
 /// Reconciles with these peers concurrently, and records each success.

@@ -29,6 +29,7 @@ use crate::context::Context;
 use crate::members::roster::{Heartbeat, Peer, Watermark};
 use crate::net::link::{FrameReader, Link, LinkError};
 use crate::projection::horizon::negotiate;
+use crate::projection::promises;
 
 /// Back-pressure: the most pages, and bytes, that are queued or unsynced in the store. The last page may exceed the bytes.
 const PAGES_IN_FLIGHT_MAX: usize = 24;
@@ -191,6 +192,11 @@ impl<'a> Follower<'a> {
         match decode_downstream(&mut self.recent, &frame).map_err(LinkError::from)? {
             Downstream::Page(page) => self.on_page(&page),
             Downstream::Pulse(pulse) => self.on_heartbeat(&pulse).await,
+            Downstream::Promises(promises) => {
+                self.finish_pages().await?;
+                promises::record(self.context, self.peer, &promises);
+                Ok(())
+            }
             Downstream::Begins { .. } => Err(LinkError::Unexpected("a change feed that begins twice").into()),
         }
     }
@@ -288,6 +294,15 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
+    /// Waits until all pages that were received are durable.
+    async fn finish_pages(&mut self) -> Result<(), FeedEnd> {
+        while !self.in_flight.is_empty() {
+            let (outcomes, progress) = next_durable(&mut self.in_flight).await;
+            self.on_durable(outcomes, progress).await?;
+        }
+        Ok(())
+    }
+
     /// Converts a reading of the peer's clock to this node's clocks. Called when a frame arrives, because the clocks may be set
     /// before its facts are durable. Frames have 0 if they carry no reading.
     fn reading(&self, clock: u64) -> Option<Moment> {
@@ -359,10 +374,7 @@ impl<'a> Follower<'a> {
         }
         // If the relay's clock was set since it was compared with ours, its times mean nothing.
         let is_clock_right = self.reading(pulse.clock).is_some();
-        while !self.in_flight.is_empty() {
-            let (outcomes, progress) = next_durable(&mut self.in_flight).await;
-            self.on_durable(outcomes, progress).await?;
-        }
+        self.finish_pages().await?;
         let region = &self.context.roster.here().region;
         // Only for remote nodes: the facts of other neighbours are filtered out of this feed.
         let is_remote = |relayed: &&Relayed| {

@@ -17,7 +17,7 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::Position;
 use plimsoll_wire::peer::v1::{
-    Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Wanted, decode_upstream, encode_downstream,
+    Downstream, Echo, Follow, Page, Pulse, Recent, Relayed, Tip, Wanted, decode_upstream, encode_downstream, encode_tip,
 };
 use tokio::time::{Instant, sleep_until};
 
@@ -27,6 +27,7 @@ use crate::mutex::lock;
 use crate::net::link::{FrameReader, LinkError};
 use crate::projection::earlier_releases::FactForm;
 use crate::projection::feed_choice::is_wanted;
+use crate::projection::promises::Outbox;
 
 /// The target size of a page. It is small because a page is read and compressed on a thread that also serves clients.
 const PAGE_BYTES_MAX: usize = 32 << 10;
@@ -50,6 +51,12 @@ pub(crate) async fn send_feed(
         ended = read_acks(context, follower, reader, &echo) => ended,
         ended = feed.run() => ended,
     }
+}
+
+/// Answers the question `tip`.
+pub(crate) fn tip(context: &Context) -> Result<Vec<u8>, ReadError> {
+    let Position { incarnation, sequence, .. } = context.projections.position();
+    Ok(encode_tip(Tip { incarnation, sequence, facts: context.projections.fingerprint()? }))
 }
 
 /// Counts an open feed in the roster until it is dropped.
@@ -101,6 +108,7 @@ struct FeedSender<'a> {
     facts: Option<Fingerprint>,
     /// Watermarks to relay once the feed has reached this sequence.
     relayed: Option<(u64, Vec<RemoteProgress>)>,
+    promises: Outbox,
 }
 
 /// A snapshot of this node's progress with another node's feed.
@@ -130,6 +138,7 @@ impl<'a> FeedSender<'a> {
             recent: Recent::default(),
             facts: None,
             relayed: None,
+            promises: Outbox::default(),
         }
     }
 
@@ -173,6 +182,13 @@ impl<'a> FeedSender<'a> {
     /// Sends the start position: the requested one, or the beginning if that is unknown here.
     async fn begin(&mut self) -> Result<Position, LinkError> {
         let here = self.context.projections.position();
+        if self.requested.incarnation == here.incarnation && self.requested.sequence > here.sequence {
+            tracing::warn!(
+                peer = %self.follower,
+                "a member has data of this node that is missing here: it was restored without --restored, and fetches that now"
+            );
+            self.context.roster.set_lacks_own_facts();
+        }
         let at = if self.context.projections.knows(self.requested) {
             self.requested
         } else {
@@ -196,6 +212,9 @@ impl<'a> FeedSender<'a> {
             Ok(None) => return Err(LinkError::Unexpected("an outdated position in the change feed")),
             Err(error) => return Err(unreadable(&error)),
         };
+        if page.has_gap {
+            self.promises.hold_until(self.context.projections.position().sequence);
+        }
         let reached = Position { sequence: page.up_to, ..at };
         if !page.facts.is_empty() {
             self.context.counters.facts_sent.add(page.facts.len());
@@ -225,7 +244,10 @@ impl<'a> FeedSender<'a> {
             ready: self.context.lifecycle.is_ready(),
             relayed: self.relayed(at),
         };
-        self.send(&Downstream::Pulse(pulse)).await
+        self.send(&Downstream::Pulse(pulse)).await?;
+        // After the heartbeat, whose echo measures clocks: promises wait for the follower's disk.
+        let promises = self.promises.take_due(self.context, self.follower, &self.wanted, at.sequence);
+        if promises.is_empty() { Ok(()) } else { self.send(&Downstream::Promises(promises)).await }
     }
 
     /// This node's watermarks for remote nodes, for a neighbour. A snapshot is held back until the feed has carried all facts that

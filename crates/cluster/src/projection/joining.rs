@@ -2,7 +2,8 @@
 //!
 //! The target for each peer is the end of its feed in its first heartbeat. If no peer is ready itself, as when a whole cluster
 //! starts, the node waits longer for the members that it has not met. A node that joins for the first time also runs anti-entropy
-//! with one peer, because no feed carries the facts of gone members.
+//! with one peer, because no feed carries the facts of gone members. A restored node runs it with all peers, for the facts that it had
+//! stamped itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use crate::context::Context;
 use crate::members::roster::Peer;
 use crate::net::link::Link;
 use crate::projection::anti_entropy::run_with;
+use crate::projection::data_of_departed;
 
 /// How long a node waits for a peer that it has not reached, or has lost, before it continues without that peer.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
@@ -49,6 +51,9 @@ pub(crate) async fn run(context: Arc<Context>) {
         InitialSync::new(&context).run(joined).await;
         if !joined {
             compare(&context).await;
+        }
+        if context.roster.lacks_own_facts() {
+            data_of_departed::compare_with_connected(&context).await;
         }
     }
     tracing::info!("the node is ready");

@@ -9,8 +9,8 @@ use crate::timestamp::{Timestamp, UnixNanos, write_hex};
 
 /// `committed_version`: `<time>/<node>/<digest>`, 69 bytes.
 ///
-/// Comparing texts is comparing stamps; two states are equal if and only if their tokens are (the digest has 64 bits:
-/// by accident, two states of one stamp share it once in 10^19).
+/// Two states are equal if and only if their tokens are (the digest has 64 bits: by accident, two states of one stamp share it once in
+/// 10^19). Only [`Token::is_older_than`] tells which state came first; `Ord` is for sets and maps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
     /// The greatest stamp ever seen for the artifact.
@@ -51,6 +51,12 @@ impl Token {
         String::from_utf8(text).expect("digits and punctuation are ASCII")
     }
 
+    /// Whether its stamp is lower. Of two tokens with one stamp neither is older: an old transition that arrives late changes only the
+    /// digest, and that has no order.
+    pub fn is_older_than(self, other: Self) -> bool {
+        self.stamp < other.stamp
+    }
+
     /// The time of its stamp: `updated_at`.
     pub const fn updated_at(self) -> UnixNanos {
         self.stamp.time
@@ -77,6 +83,16 @@ mod tests {
         assert_eq!(token.digest, 0x9f86_d081_884c_7d65);
         assert_eq!(token.to_text(), EXAMPLE);
         assert_eq!(EXAMPLE.len(), 69);
+    }
+
+    #[test]
+    fn tokens_are_ordered_by_time_and_node_and_not_by_digest() {
+        let token = Token::parse(EXAMPLE).unwrap();
+        let with = |from: &str, to: &str| Token::parse(&EXAMPLE.replace(from, to)).unwrap();
+        assert!(with("11.000000001", "11.000000000").is_older_than(token));
+        assert!(with("/00c0", "/0000").is_older_than(token));
+        let changed = with("/9f86", "/0000");
+        assert!(!changed.is_older_than(token) && !token.is_older_than(changed));
     }
 
     #[test]

@@ -43,7 +43,7 @@ problems! {
         ProjectionMoved, TooLarge, UnsupportedMediaType, InvalidField, MigrationPending, ClockFenced, AheadOfClock, UnverifiableRef,
         UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
     OfBatch: SlowBody, MethodNotAllowed, UnsupportedMediaType, MigrationPending, ClockFenced;
-    OfCursor: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField, NotYetReplicated;
+    OfCursor: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField, PositionGone, NotYetReplicated;
     OfArtifact: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField;
     OfCluster: NoSuchRoute, MethodNotAllowed;
     OfLeaving: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, UnderReplicated;
@@ -52,8 +52,9 @@ problems! {
     OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority;
     OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull;
     OfListing: MethodNotAllowed;
+    OfProjectionList: MethodNotAllowed, PositionGone, NotYetReplicated;
     OfChanges: MethodNotAllowed, PositionGone;
-    OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField;
+    OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, PositionGone, NotYetReplicated;
     OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority;
     OfLedgerWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherVersion, KeyReused,
         VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
@@ -127,6 +128,12 @@ fn response(status: u16, kinds: &[Kind]) -> Response {
             .description(Some("The time to wait before a retry, in seconds."))
             .build();
         response = response.header("Retry-After", header);
+    }
+    if kinds.contains(&Kind::NotProjected) {
+        let header = HeaderBuilder::new().schema(Some(ObjectBuilder::new().schema_type(Type::String).build()));
+        let description =
+            "In reads of a retired artifact: its version, in double quotes. The body has it as `retired_version`.";
+        response = response.header("ETag", header.description(Some(description)).build());
     }
     response.build()
 }

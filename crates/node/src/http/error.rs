@@ -4,21 +4,25 @@ use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use plimsoll_domain::projection::{Invalid, Refusal};
+use plimsoll_domain::projection::{Invalid, Refusal, Token};
 use plimsoll_store::engine::EngineError;
 use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
-use plimsoll_wire::problem::{self, Kind, Problem};
+use plimsoll_wire::problem::{self, Kind, Problem, ProblemDocument};
+
+use super::response::entity_tag;
 
 /// A problem to answer with, and the headers that belong to it.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiError {
     pub(crate) problem: Box<Problem>,
     headers: Vec<(HeaderName, HeaderValue)>,
+    /// The version of the artifact, if the problem is that it is retired.
+    retired_version: Option<Box<Token>>,
 }
 
 impl ApiError {
     pub(crate) fn new(kind: Kind, detail: impl Into<String>) -> Self {
-        Self { problem: Box::new(Problem::new(kind, detail)), headers: Vec::new() }
+        Self { problem: Box::new(Problem::new(kind, detail)), headers: Vec::new(), retired_version: None }
     }
 
     pub(crate) fn kind(&self) -> Kind {
@@ -43,6 +47,12 @@ impl ApiError {
 
     pub(crate) fn not_projected() -> Self {
         Self::new(Kind::NotProjected, "the artifact is not projected here")
+    }
+
+    /// The artifact is retired, and has had this version since.
+    pub(crate) fn retired(version: Token) -> Self {
+        let error = Self::new(Kind::NotProjected, "the artifact is not projected here: it is retired");
+        Self { retired_version: Some(Box::new(version)), ..error }.header(header::ETAG, entity_tag(&version.to_text()))
     }
 
     /// The node is stopping: another one, or this one once it is back, will answer.
@@ -162,13 +172,20 @@ impl From<ReadError> for ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let body = serde_json::to_vec(&self.problem).unwrap_or_default();
+        let retired_version = self.retired_version.map(|version| version.to_text());
+        let document = ProblemDocument { problem: *self.problem, retired_version };
+        let body = serde_json::to_vec(&document).unwrap_or_default();
         // Browsers keep a 410 for good, and would answer with it later.
         let headers = [(header::CONTENT_TYPE, problem::MEDIA_TYPE), (header::CACHE_CONTROL, "no-store")];
         let mut response = (status, headers, body).into_response();
         let headers = response.headers_mut();
         headers.extend(self.headers);
-        if has_retry_after(self.problem.status) {
+        // Another node may do better, and a balancer that hands out connections chooses again only for a new one.
+        if matches!(document.problem.known_kind(), Some(Kind::NotYetReplicated | Kind::StorageFailed | Kind::NotReady))
+        {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        if has_retry_after(document.problem.status) {
             headers.entry(header::RETRY_AFTER).or_insert(HeaderValue::from(OPERATOR_RETRY.as_secs()));
         }
         response

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
 use http::{HeaderName, HeaderValue, header};
 use serde::Serialize;
 
@@ -23,6 +24,15 @@ pub(crate) fn json(body: &impl Serialize) -> Response {
 
 pub(crate) fn cacheable_json(body: &impl Serialize) -> Response {
     ([(header::CACHE_CONTROL, CACHE_CONTROL)], json(body)).into_response()
+}
+
+/// A token in double quotes.
+pub(crate) fn entity_tag(token: &str) -> HeaderValue {
+    let mut quoted = Vec::with_capacity(token.len() + 2);
+    quoted.push(b'"');
+    quoted.extend_from_slice(token.as_bytes());
+    quoted.push(b'"');
+    HeaderValue::from_maybe_shared(Bytes::from(quoted)).expect("a token is visible ASCII")
 }
 
 /// A stream of server-sent events.

@@ -10,7 +10,9 @@ mod cursors;
 mod explanation;
 mod history;
 mod listing;
+mod position;
 mod projection;
+mod reader_progress;
 mod retirement;
 mod submitting;
 #[cfg(test)]

@@ -24,14 +24,19 @@ impl Projections {
     /// Contents that lost to another under the same transition id (rule 6 of the merge), as far as this node met both: at
     /// most [`REUSES_MAX`](crate::projection::REUSES_MAX) for an artifact.
     pub async fn reused(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Vec<Fact>, ReadError> {
-        let rows =
-            self.engine.scan(Table::Meta, KeyRange::prefix(&layout::reuses(tenant, artifact)), Direction::Forward);
-        let facts: Vec<Fact> = rows.map(|row| Ok(v1::decode_fact(&row?.1)?.fact)).collect::<Result<_, ReadError>>()?;
+        let facts = self.losing_contents(tenant, artifact)?;
         // They were written with a fact of the artifact, or of the other one, at most as late as this.
         if !facts.is_empty() {
             self.synced().await?;
         }
         Ok(facts)
+    }
+
+    /// The same as of the latest commit, which may not be durable.
+    pub(crate) fn losing_contents(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Vec<Fact>, ReadError> {
+        let rows =
+            self.engine.scan(Table::Meta, KeyRange::prefix(&layout::reuses(tenant, artifact)), Direction::Forward);
+        rows.map(|row| Ok(v1::decode_fact(&row?.1)?.fact)).collect()
     }
 
     /// The artifacts of a tenant that have such losing contents, each with the stamp of one. It reads `looked_at_max` rows of all tenants.

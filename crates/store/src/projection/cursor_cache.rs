@@ -25,21 +25,42 @@ pub struct Cursor {
     pub text: Box<str>,
 }
 
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct CursorEntry {
-    token: Token,
-    /// Whether a read finds the artifact.
-    visible: bool,
+/// The version of an artifact that has any fact here, and whether reads find it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CursorEntry {
+    pub token: Token,
+    pub presence: Presence,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Presence {
+    Projected,
+    /// A tombstone hides its transitions, or they turned out to belong to another artifact.
+    Retired,
+    /// Only callbacks are here, ahead of the transition with its status.
+    Incomplete,
 }
 
 impl CursorEntry {
     pub(crate) fn of(token: Token, head: &StoredHead) -> Self {
-        Self { token, visible: head.projection.is_visible() }
+        let has_history = head.history.apart.is_some() || !head.history.recent.is_empty();
+        let presence = match &head.projection {
+            projection if projection.is_visible() => Presence::Projected,
+            projection if projection.tombstone.is_none() && has_history => Presence::Incomplete,
+            _ => Presence::Retired,
+        };
+        Self { token, presence }
     }
 
     /// The cursor, if a read finds the artifact.
-    pub(crate) fn cursor(self, artifact: ArtifactId) -> Option<Cursor> {
-        self.visible.then(|| Cursor { artifact, token: self.token, text: self.token.to_text().into() })
+    pub fn cursor(self, artifact: ArtifactId) -> Option<Cursor> {
+        let is_projected = self.presence == Presence::Projected;
+        is_projected.then(|| Cursor { artifact, token: self.token, text: self.token.to_text().into() })
+    }
+
+    /// The version, if the artifact is retired.
+    pub fn retired_version(self) -> Option<Token> {
+        (self.presence == Presence::Retired).then_some(self.token)
     }
 }
 

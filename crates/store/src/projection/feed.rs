@@ -7,13 +7,16 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
-use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::projection::Token;
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
+use crate::projection::closed_time::ClosedTime;
+use crate::projection::cursor_cache::{CursorEntry, Presence};
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
 use crate::projection::{layout, packed_facts};
@@ -28,15 +31,40 @@ pub struct FactPage {
     pub facts: Vec<(u64, Vec<u8>)>,
     /// All that was wanted up to here is in `facts`.
     pub up_to: u64,
+    /// As [`Changes::has_gap`].
+    pub has_gap: bool,
+}
+
+/// Which changes a reader wants.
+#[derive(Debug, Clone, Copy)]
+pub struct Interest<'a> {
+    pub tenant: &'a TenantId,
+    /// What the ids of the artifacts begin with.
+    pub prefix: &'a str,
+    /// The facts that the reader has seen at another node.
+    pub seen: Option<&'a ClosedTime>,
+}
+
+/// An artifact that has changed, as it is now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    pub artifact: ArtifactId,
+    /// The position after its latest change within the page.
+    pub position: Position,
+    pub token: Token,
+    /// `None` if it is retired.
+    pub status: Option<Status>,
 }
 
 /// The changes after a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Changes {
-    /// The tenant's artifacts that changed, in the order of their latest changes, each with the position after it.
-    pub artifacts: Vec<(ArtifactId, Position)>,
+    /// In the order of their positions.
+    pub artifacts: Vec<Change>,
     /// The position to continue from.
     pub next: Position,
+    /// Whether a fact has left the page. It was purged, or has moved to a later place that is durable by now.
+    pub has_gap: bool,
 }
 
 /// The result of scanning a part of the log.
@@ -65,26 +93,58 @@ impl Projections {
         position.node == here.node && position.incarnation == here.incarnation && position.sequence <= here.sequence
     }
 
-    /// A tenant's changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not
-    /// moved means there are none.
-    pub async fn changes(&self, tenant: &TenantId, after: Position) -> Result<Changes, ReadError> {
+    /// The changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not moved means there are none.
+    pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
+        let Interest { tenant, prefix, seen } = interest;
         let mut latest: BTreeMap<ArtifactId, u64> = BTreeMap::new();
         let mut reached = after.sequence;
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
-            if v1::decode_fact_tenant(fact)? == *tenant || planted::has(Bug::TenantLeftOut) {
-                latest.insert(v1::decode_fact(fact)?.fact.artifact().clone(), sequence);
+            let (first, last) = v1::decode_fact_stamps(fact)?;
+            let is_seen = seen.is_some_and(|seen| seen.covers(first, last));
+            if !is_seen && (v1::decode_fact_tenant(fact)? == *tenant || planted::has(Bug::TenantLeftOut)) {
+                let artifact = v1::decode_fact(fact)?.fact.artifact().clone();
+                // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
+                let losers =
+                    if first.node == last.node { Vec::new() } else { self.losing_contents(tenant, &artifact)? };
+                let changed = losers.iter().map(|lost| lost.artifact().clone()).chain([artifact]);
+                latest.extend(changed.filter(|id| id.as_str().starts_with(prefix)).map(|id| (id, sequence)));
             }
             Ok(ControlFlow::Continue(()))
         })?;
         if !followed.whole {
             self.synced().await?;
         }
-        reached = followed.ended_at.unwrap_or(reached);
-        let mut artifacts: Vec<_> =
-            latest.into_iter().map(|(artifact, sequence)| (artifact, self.position_at(sequence))).collect();
-        artifacts.sort_by_key(|(_, position)| position.sequence);
-        Ok(Changes { artifacts, next: self.position_at(reached) })
+        let artifacts = self.present_states(tenant, latest).await?;
+        let next = self.position_at(followed.ended_at.unwrap_or(reached));
+        Ok(Changes { artifacts, next, has_gap: !followed.whole })
+    }
+
+    /// Reads artifacts, each given with the sequence of its change.
+    async fn present_states(
+        &self,
+        tenant: &TenantId,
+        changed: BTreeMap<ArtifactId, u64>,
+    ) -> Result<Vec<Change>, ReadError> {
+        let (mut changes, mut newest) = (Vec::with_capacity(changed.len()), 0);
+        for (artifact, sequence) in changed {
+            tokio::task::coop::consume_budget().await;
+            let Some(head) = self.head(tenant, &artifact)? else { continue };
+            newest = newest.max(head.sequence);
+            let entry = head.projection.token(&artifact).map(|token| CursorEntry::of(token, &head));
+            let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
+                continue;
+            };
+            let status = head.projection.winner.map(|winner| winner.status);
+            changes.push(Change { artifact, position: self.position_at(sequence), token, status });
+        }
+        self.wait_durable(newest).await?;
+        changes.sort_by_key(|change| change.position.sequence);
+        // Where one fact has changed two artifacts, a reader that stops between them must get both again.
+        for of_one_fact in changes.chunk_by_mut(|one, next| one.position == next.position) {
+            of_one_fact.iter_mut().rev().skip(1).for_each(|change| change.position.sequence -= 1);
+        }
+        Ok(changes)
     }
 
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Facts with a single
@@ -105,7 +165,7 @@ impl Projections {
         if !self.knows(after) {
             return Ok(None);
         }
-        let mut page = FactPage { facts: Vec::new(), up_to: after.sequence };
+        let mut page = FactPage { facts: Vec::new(), up_to: after.sequence, has_gap: false };
         let mut bytes = 0;
         let followed = self.follow(after.sequence, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
@@ -120,6 +180,7 @@ impl Projections {
             self.synced().await?;
         }
         page.up_to = followed.ended_at.unwrap_or(page.up_to);
+        page.has_gap = !followed.whole;
         Ok(Some(page))
     }
 

@@ -7,6 +7,9 @@
 //! | Meta | `note/` name | what others keep |
 //! | Meta | `reuse/` hash of tenant and artifact, `FactKey` | a content that lost to another under the same id |
 //! | Meta | `gone/` sequence | a fact of the checkpoint that was taken out after it |
+//! | Meta | `closed` | the latest closed time that was stored, and the tags of its members |
+//! | Meta | `mark/` time | a sequence up to which no fact has a later stamp |
+//! | Meta | `restored` | nothing: facts that this node had stamped may be missing |
 //! | Meta | `horizon` | what members of earlier versions have agreed to purge |
 //! | Meta | `binding`, `forget/` key of a head | a promise of theirs: removed |
 //! | Log | sequence of the first | a pack: facts of consecutive sequences, each with its tenant |
@@ -56,6 +59,13 @@ pub(crate) const LEAVES_PREFIX: &[u8] = b"leaves/";
 /// Meta: the prefix of removals.
 pub(crate) const GONE_PREFIX: &[u8] = b"gone/";
 
+/// Meta: the latest closed time that was stored.
+pub(crate) const CLOSED: &[u8] = b"closed";
+/// Meta: the prefix of marks.
+pub(crate) const MARK_PREFIX: &[u8] = b"mark/";
+/// Meta: there from a restore until the node has its own facts back.
+pub(crate) const RESTORED: &[u8] = b"restored";
+
 /// Meta: what members of earlier versions have agreed to purge.
 pub(crate) const HORIZON: &[u8] = b"horizon";
 /// Meta: until when a promise of an earlier version would bind this node.
@@ -94,6 +104,11 @@ pub(crate) const REUSE_PREFIX: &[u8] = b"reuse/";
 /// The part of [`REUSE_PREFIX`] for one artifact.
 pub(crate) fn reuses(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     [REUSE_PREFIX, of_artifact(tenant, artifact).as_slice()].concat()
+}
+
+/// Meta: a sequence up to which no fact is stamped later than a time.
+pub(crate) fn mark(time: UnixNanos) -> Vec<u8> {
+    [MARK_PREFIX, &time.get().to_be_bytes()].concat()
 }
 
 /// Meta: a note.

@@ -35,24 +35,21 @@ pub struct Summary {
     pub token: Token,
 }
 
+/// Which artifacts a list has. The default is all.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ListFilter<'a> {
+    /// What their ids begin with. No other rows are read.
+    pub prefix: &'a str,
+    pub status: Option<&'a Status>,
+}
+
 impl Projections {
-    /// The projections of a tenant, ordered by artifact id, from the one after `after` on.
+    /// A page of a tenant's projections whose ids match, ordered by id, from the one after `after` on.
     pub async fn list(
         &self,
         tenant: &TenantId,
-        status: Option<&Status>,
-        after: Option<&ArtifactId>,
-        limit: usize,
-    ) -> Result<Page<Summary, ArtifactId>, ReadError> {
-        self.search(tenant, |_| true, status, after, limit).await
-    }
-
-    /// A page of the summaries of the artifacts whose ids match.
-    pub async fn search(
-        &self,
-        tenant: &TenantId,
+        ListFilter { prefix, status }: ListFilter<'_>,
         matches: impl Fn(&str) -> bool,
-        status: Option<&Status>,
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Summary, ArtifactId>, ReadError> {
@@ -61,7 +58,7 @@ impl Projections {
             let winner = projection.winner.filter(|winner| status.is_none_or(|status| *status == winner.status))?;
             Some(Summary { artifact, winner, token })
         };
-        self.page_of_heads(tenant, matches, summary, after, limit).await
+        self.page_of_heads((tenant, prefix), matches, summary, after, limit).await
     }
 
     /// A page of the latest retirements of artifacts, as far as they are from `since` or later.
@@ -73,7 +70,7 @@ impl Projections {
         limit: usize,
     ) -> Result<Page<Retirement, ArtifactId>, ReadError> {
         let retired = |artifact, projection: Projection| (projection.tombstone?.time >= since).then_some(artifact);
-        let Page { items: artifacts, next } = self.page_of_heads(tenant, |_| true, retired, after, limit).await?;
+        let Page { items: artifacts, next } = self.page_of_heads((tenant, ""), |_| true, retired, after, limit).await?;
         let mut items = Vec::with_capacity(artifacts.len());
         for artifact in artifacts {
             items.extend(self.retirement(tenant, &artifact).await?);
@@ -81,17 +78,22 @@ impl Projections {
         Ok(Page { items, next })
     }
 
-    /// A page of the items that `item` makes of the artifacts whose ids match.
+    /// A page of the items that `item` makes of the artifacts whose ids begin with a prefix, and match.
     async fn page_of_heads<Item>(
         &self,
-        tenant: &TenantId,
+        (tenant, prefix): (&TenantId, &str),
         matches: impl Fn(&str) -> bool,
         item: impl Fn(ArtifactId, Projection) -> Option<Item>,
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Item, ArtifactId>, ReadError> {
+        // The page of another list may begin outside the prefix.
+        let after = after.filter(|after| after.as_str() >= prefix);
+        if after.is_some_and(|after| !after.as_str().starts_with(prefix)) {
+            return Ok(Page { items: Vec::new(), next: None });
+        }
         let after = after.map(|after| layout::head(tenant, after));
-        let range = KeyRange::prefix_after(&layout::heads(tenant), after);
+        let range = KeyRange::prefix_after(&layout::head_of_text(tenant, prefix), after);
         let mut page = Page { items: Vec::new(), next: None };
         let mut newest = 0;
         let mut last = None;

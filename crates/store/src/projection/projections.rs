@@ -211,12 +211,16 @@ impl Projections {
 
     /// The cursor of an artifact, if it is projected here. From memory, where it was read or written lately.
     pub async fn cursor(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Cursor>, ReadError> {
+        Ok(self.version(tenant, artifact).await?.and_then(|entry| entry.cursor(artifact.clone())))
+    }
+
+    /// The version of an artifact, also if it is retired.
+    pub async fn version(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<CursorEntry>, ReadError> {
         let key = layout::head(tenant, artifact);
-        let entry = match self.shared.cursors.get(key.as_slice()) {
-            Some(entry) => Some(entry),
-            None => self.load_cursor(&key, artifact).await?,
-        };
-        Ok(entry.and_then(|entry| entry.cursor(artifact.clone())))
+        match self.shared.cursors.get(key.as_slice()) {
+            Some(entry) => Ok(Some(entry)),
+            None => self.load_cursor(&key, artifact).await,
+        }
     }
 
     /// The cursor of an artifact, where it is in memory and the artifact is projected here. Any text may be asked for.

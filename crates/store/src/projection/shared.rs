@@ -20,6 +20,8 @@ const NOTIFIERS: usize = 1_024;
 pub struct Progress {
     /// Every change up to this sequence is on the disk.
     pub durable: u64,
+    /// None of those changes has a later stamp, and each stamp that this node gives after them is later.
+    pub latest: UnixNanos,
     /// Set while the store refuses writes.
     pub failure: Option<StoreFailure>,
 }
@@ -96,14 +98,14 @@ impl std::fmt::Debug for Shared {
 
 impl Shared {
     pub(crate) fn new(
-        durable: u64,
+        (durable, latest): (u64, UnixNanos),
         cache_bytes: u64,
         identity: StoredIdentity,
         fingerprints: RangeFingerprints,
     ) -> Self {
         let hasher = hasher(identity);
         Self {
-            progress: watch::Sender::new(Progress { durable, failure: None }),
+            progress: watch::Sender::new(Progress { durable, latest, failure: None }),
             cursors: cursor_cache::cache(cache_bytes, hasher.clone()),
             notifiers: (0..NOTIFIERS).map(|_| Notify::new()).collect(),
             hasher,
@@ -123,10 +125,12 @@ impl Shared {
     /// insert an old one finds the entry taken.
     pub(crate) fn publish(&self, durable: u64, changed: Changed) {
         let notifiers: Vec<&Notify> = changed.iter().map(|(key, _)| self.notifier(key)).collect();
+        let latest = changed.iter().map(|(_, entry)| entry.token.stamp.time).max().unwrap_or_default();
         for (key, entry) in changed {
             self.cursors.insert(key, entry);
         }
-        self.progress.send_modify(|progress| progress.durable = durable);
+        self.progress
+            .send_modify(|progress| (progress.durable, progress.latest) = (durable, progress.latest.max(latest)));
         notifiers.into_iter().for_each(Notify::notify_waiters);
     }
 

@@ -36,13 +36,15 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     let spec = artifact("spec");
     let unsettled = store.projections.history(&store.tenant, &spec, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
-    let unsettled = store.projections.list(&store.tenant, Some(&Status::parse("a").unwrap()), None, 9).await;
+    let status = Status::parse("a").unwrap();
+    let filter = ListFilter { prefix: "", status: Some(&status) };
+    let unsettled = store.projections.list(&store.tenant, filter, |_| true, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let lost = TransitionId::parse("t-2").unwrap();
     let unsettled = store.projections.contains(&store.tenant, &spec, &lost).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let shown = Position { sequence: 0, ..store.projections.position() };
-    assert_eq!(store.projections.changes(&store.tenant, shown).await.unwrap().next.sequence, 1);
+    assert_eq!(store.changes(shown).await.next.sequence, 1);
     let refused = store.post(draft("spec", "t-3", "c")).await;
     assert!(matches!(refused, Err(WriteError::Unavailable(_))), "{refused:?}");
     store.close();

@@ -88,8 +88,8 @@ pub(super) async fn check(store: &Fixture, page: usize) {
     }
     for (sequence, fact) in log {
         let after = Position { sequence: sequence - 1, ..store.projections.position() };
-        let changes = store.projections.changes(&store.tenant, after).await.unwrap();
-        assert!(changes.artifacts.iter().any(|(artifact, _)| artifact == fact.artifact()), "{sequence}");
+        let changes = store.changes(after).await;
+        assert!(changes.artifacts.iter().any(|change| change.artifact == *fact.artifact()), "{sequence}");
         assert_eq!(changes.next, store.projections.position());
     }
 }

@@ -208,7 +208,7 @@ async fn a_feed_reaches_its_end_when_its_last_transitions_are_purged() {
     let begin = Position { sequence: 0, ..end };
     let page = store.facts(begin).await.unwrap();
     assert_eq!((page.facts.len(), page.up_to), (1, end.sequence));
-    assert_eq!(store.projections.changes(&store.tenant, begin).await.unwrap().next, end);
+    assert_eq!(store.changes(begin).await.next, end);
     store.close();
 }
 

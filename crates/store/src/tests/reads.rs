@@ -42,7 +42,8 @@ async fn a_list_is_ordered_filtered_and_paged() {
     let list = async |status: Option<&str>, after: Option<&str>, limit| {
         let status = status.map(|status| Status::parse(status).unwrap());
         let after = after.map(artifact);
-        let page = store.projections.list(&store.tenant, status.as_ref(), after.as_ref(), limit).await.unwrap();
+        let filter = ListFilter { prefix: "", status: status.as_ref() };
+        let page = store.projections.list(&store.tenant, filter, |_| true, after.as_ref(), limit).await.unwrap();
         let names: Vec<_> = page.items.iter().map(|summary| summary.artifact.to_string()).collect();
         (names.concat(), page.next.map(|next| next.to_string()))
     };
@@ -60,13 +61,35 @@ async fn the_feed_names_each_artifact_at_its_latest_change() {
     }
     let other = TenantId::parse("other").unwrap();
     store.projections.submit(&other, post(draft("secret", "t-1", "x"))).await.unwrap();
-    let changes = store.projections.changes(&store.tenant, start).await.unwrap();
-    let names: Vec<_> = changes.artifacts.iter().map(|(artifact, _)| artifact.as_str()).collect();
+    let changes = store.changes(start).await;
+    let names: Vec<_> = changes.artifacts.iter().map(|change| change.artifact.as_str()).collect();
     assert_eq!(names, ["b", "a"]);
     assert_eq!(changes.next, store.projections.position());
-    let (_, after_b) = changes.artifacts[0];
-    let rest = store.projections.changes(&store.tenant, after_b).await.unwrap();
+    let after_b = changes.artifacts[0].position;
+    let rest = store.changes(after_b).await;
     assert_eq!(rest.artifacts.len(), 1);
+}
+
+#[tokio::test]
+async fn a_list_with_a_prefix_reads_no_other_rows() {
+    let store = Fixture::memory();
+    for id in ["specs", "specs-old/a", "specs/a", "specs/b", "specs/c", "specs0", "z"] {
+        store.accept(draft(id, &format!("t-{id}"), "x")).await;
+    }
+    let list = async |after: Option<&str>, limit| {
+        let (filter, read) = (ListFilter { prefix: "specs/", status: None }, std::sync::Mutex::new(Vec::new()));
+        let note = |id: &str| {
+            read.lock().unwrap().push(id.to_owned());
+            true
+        };
+        let page =
+            store.projections.list(&store.tenant, filter, note, after.map(artifact).as_ref(), limit).await.unwrap();
+        (read.into_inner().unwrap().join(" "), page.next.map(String::from))
+    };
+    assert_eq!(list(None, 2).await, ("specs/a specs/b".into(), Some("specs/b".into())));
+    assert_eq!(list(Some("specs/b"), 2).await, ("specs/c".into(), None));
+    assert_eq!(list(Some("a"), 9).await, ("specs/a specs/b specs/c".into(), None));
+    assert_eq!(list(Some("specs0"), 9).await, (String::new(), None));
 }
 
 #[tokio::test]

@@ -148,7 +148,7 @@ async fn tenants_do_not_see_each_other() {
     );
     let accepted = store.projections.submit(&other, post(draft("spec", "t-1", "other"))).await.unwrap();
     assert!(!accepted.repeated, "a transition id belongs to its tenant");
-    assert_eq!(store.projections.list(&other, None, None, 10).await.unwrap().items.len(), 1);
+    assert_eq!(store.projections.list(&other, ListFilter::default(), |_| true, None, 10).await.unwrap().items.len(), 1);
 }
 
 #[tokio::test]

@@ -304,6 +304,9 @@ pub struct CursorsAnswer {
     /// For each requested artifact its version, or `null` if it is not projected here.
     #[schema(schema_with = cursors_schema)]
     pub cursors: BTreeMap<String, Option<TokenAndTime>>,
+    /// The versions of those that are `null` because they are retired. The others may not have reached this node yet.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub retired_versions: BTreeMap<String, String>,
 }
 
 /// `utoipa` cannot derive a map whose values may be null.
@@ -334,6 +337,14 @@ pub struct Change {
     /// Its current version; `null` if it was retired.
     #[schema(required = true)]
     pub committed_version: Option<String>,
+    /// Its status at that version; absent if it was retired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub status: Option<String>,
+    /// If it was retired, the version that it has since. It is ordered like any other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retired_version: Option<String>,
 }
 
 /// One line in the response to a batch: the result that a single request would have.

@@ -409,3 +409,12 @@ pub fn encode_number(number: u64) -> Vec<u8> {
 pub fn decode_number(value: &[u8]) -> Result<u64, RecordError> {
     decode(SCHEMA, value)
 }
+
+/// Writes a closed time, with the tags of the members that have promised it.
+pub fn encode_closed_time(time: UnixNanos, members: &[u16]) -> Vec<u8> {
+    encode(SCHEMA, &(time.get(), members))
+}
+
+pub fn decode_closed_time(value: &[u8]) -> Result<(UnixNanos, Vec<u16>), RecordError> {
+    decode(SCHEMA, value).map(|(time, members)| (UnixNanos::new(time), members))
+}

@@ -66,6 +66,13 @@ pub(crate) fn matches_none(headers: &HeaderMap, token: &str) -> Result<bool, Api
     })
 }
 
+/// The version in `If-None-Match` that is newer than `token`, if there is one: the client has read at a node that is ahead.
+pub(crate) fn newer_than(headers: &HeaderMap, token: Option<Token>) -> Result<Option<Token>, ApiError> {
+    let Some(Tags::List(tags)) = tags(headers, &header::IF_NONE_MATCH)? else { return Ok(None) };
+    let mut known = tags.iter().filter_map(|tag| Token::parse(std::str::from_utf8(tag.text).ok()?).ok());
+    Ok(known.find(|known| token.is_none_or(|token| token.is_older_than(*known))))
+}
+
 fn tags<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<Tags<'a>>, ApiError> {
     let mut lines = headers.get_all(name).iter().map(HeaderValue::as_bytes).peekable();
     if lines.peek().is_none() {

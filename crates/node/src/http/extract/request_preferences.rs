@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
+use tokio::time::Instant;
 
 use crate::http::error::ApiError;
 
@@ -26,6 +27,11 @@ pub(crate) struct Wait {
 impl Wait {
     pub(crate) const fn duration(self) -> Duration {
         Duration::from_secs(self.seconds)
+    }
+
+    /// When a wait ends that begins now.
+    pub(crate) fn deadline(self) -> Instant {
+        Instant::now() + self.duration()
     }
 
     /// The value of `Preference-Applied`.

@@ -3,9 +3,9 @@
 //! The log is the buffer: a stream holds a position and reads on from there when its client has room, so a slow client costs nothing and
 //! misses nothing. Every block of the stream has an `id`, also the first one and each heartbeat. So a client that reconnects has a recent
 //! position, even if nothing of its tenant has changed for a day. These two are events too, of the name `position`: there are readers that
-//! pass over a block which is none, and its `id` with it.
+//! pass over a block which is none, and its `id` with it. One more follows the last change of a burst, once all members have promised its
+//! time: with that position, no other member repeats the burst.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -14,14 +14,16 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::{HeaderMap, HeaderName};
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::Progress;
 use plimsoll_store::error::ReadError;
-use plimsoll_store::projection::{Changes, Position};
-use plimsoll_wire::http::v1::Change;
-use plimsoll_wire::problem::Kind;
+use plimsoll_store::projection::{Bookmark, Change, Changes, Interest};
+use plimsoll_wire::http::v1;
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
+use super::listing::Prefix;
+use super::reader_progress::ReaderProgress;
 use crate::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfChanges;
@@ -37,6 +39,12 @@ const PAGE_PAUSE: Duration = Duration::from_millis(10);
 /// streams does not multiply with that of writes.
 const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
+/// Between two pages of which the reader has seen everything at another member.
+const SKIPPING_PAUSE: Duration = Duration::from_millis(1);
+
+/// Between two looks at the closed time, after the last change.
+const CLOSING_PAUSE: Duration = Duration::from_millis(500);
+
 /// Changes of the node between two looks that are a load of writes: 1,000 a second and more.
 const BUSY_CHANGES: u64 = 10;
 
@@ -45,7 +53,7 @@ static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 parameters! {
     pub(super) struct Resumption in Query {
         /// The same, for clients that cannot set the header. If both are present, the header counts.
-        #[param(pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}$")]
+        #[param(pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
         last_event_id: Option<String> = any_text,
     }
 }
@@ -55,18 +63,20 @@ parameters! {
 /// Server-sent events, one for each artifact that has changed: `id` is a position, `event` is `change`, and `data` is a `Change` as JSON.
 /// Several changes of one artifact can be combined into one event. The stream starts now, or after the position in `Last-Event-ID`, which
 /// the `EventSource` of a browser sends when it reconnects. The first event, and the heartbeat every 15 seconds, have the type `position`
-/// and only an `id`. A position is valid for one node: another node responds with 410, and the client reads the list again.
+/// and only an `id`. A position is valid at every member: another member may repeat changes, and leaves none out. A node that cannot be
+/// sure of that responds with 410, and the client reads the list again.
 #[utoipa::path(
     get,
     path = "/projections/changes",
     tag = "projections",
     params(
-        ("Last-Event-ID" = Option<String>, Header, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}$",
+        ("Last-Event-ID" = Option<String>, Header, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$",
             description = "The `id` of the last event that the client has received."),
         Resumption,
+        Prefix,
     ),
     responses(
-        (status = 200, description = "The stream. It ends only when the node stops.", body = String,
+        (status = 200, description = "The stream. It ends when the node stops, or its disk fails or hangs.", body = String,
             content_type = "text/event-stream"),
         OfChanges,
     ),
@@ -74,25 +84,22 @@ parameters! {
 pub(super) async fn get_changes(
     app: App,
     ProjectionReader(caller): ProjectionReader,
-    Query(resumption): Query<Resumption>,
+    Query((resumption, Prefix { prefix })): Query<(Resumption, Prefix)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let position = match position(&headers, &resumption)? {
-        None => app.projections.position(),
-        Some(position) if app.projections.knows(position) => position,
-        Some(_) => {
-            let detail = "the position belongs to another node, or to former data of this one: follow from now on, \
-                          and then read the listing";
-            return Err(ApiError::new(Kind::PositionGone, detail));
-        }
-    };
+    let reader = ReaderProgress::begin(&app, bookmark(&headers, &resumption)?.as_ref())?;
     if *app.stopping.borrow() {
         return Err(ApiError::stopping());
     }
+    if let Some(failure) = app.projections.failure() {
+        return Err(ReadError::Failed(failure).into());
+    }
     let revoked = app.access.revoked(&headers);
     let follower = Follower {
-        position,
-        told: None,
+        prefix: prefix.unwrap_or_default(),
+        reader,
+        has_begun: false,
+        unclosed: Some(app.projections.progress().latest),
         heartbeat: Instant::now() + HEARTBEAT,
         next_look: Instant::now(),
         progress: app.projections.watch_progress(),
@@ -105,7 +112,7 @@ pub(super) async fn get_changes(
     Ok(event_stream(Body::from_stream(follower.blocks().take_until(revoked))))
 }
 
-fn position(headers: &HeaderMap, query: &Resumption) -> Result<Option<Position>, ApiError> {
+fn bookmark(headers: &HeaderMap, query: &Resumption) -> Result<Option<Bookmark>, ApiError> {
     let (name, text) = match headers.get(&LAST_EVENT_ID) {
         Some(value) => ("last-event-id", value.to_str().unwrap_or("not ASCII")),
         None => ("last_event_id", query.last_event_id.as_deref().unwrap_or_default()),
@@ -119,10 +126,12 @@ fn position(headers: &HeaderMap, query: &Resumption) -> Result<Option<Position>,
 struct Follower {
     app: App,
     tenant: TenantId,
-    /// The position up to which the feed was read.
-    position: Position,
-    /// The last position sent to the client.
-    told: Option<Position>,
+    prefix: String,
+    reader: ReaderProgress,
+    /// Whether the first position was sent.
+    has_begun: bool,
+    /// The stamp of the latest change that was sent, until the client has a position with which no member repeats it.
+    unclosed: Option<UnixNanos>,
     heartbeat: Instant,
     next_look: Instant,
     progress: watch::Receiver<Progress>,
@@ -150,18 +159,12 @@ impl Follower {
 
     async fn next_block(&mut self) -> Result<Option<String>, ReadError> {
         loop {
-            let step = match self.told {
-                None => FeedAction::Send(String::new()),
-                Some(_) => self.step().await?,
-            };
-            match step {
+            let is_first = !std::mem::replace(&mut self.has_begun, true);
+            let action = if is_first { FeedAction::Send(self.position_event()) } else { self.step().await? };
+            match action {
                 FeedAction::Look => {}
                 FeedAction::End => return Ok(None),
-                FeedAction::Send(mut text) => {
-                    if self.told != Some(self.position) || text.is_empty() {
-                        let _ = write!(text, "id: {}\nevent: position\ndata: {{}}\n\n", self.position);
-                    }
-                    self.told = Some(self.position);
+                FeedAction::Send(text) => {
                     self.heartbeat = Instant::now() + HEARTBEAT;
                     return Ok(Some(text));
                 }
@@ -173,53 +176,69 @@ impl Follower {
         tokio::select! {
             biased;
             () = stopped(&mut self.stopping) => return Ok(FeedAction::End),
-            () = tokio::time::sleep_until(self.next_look) => {}
+            () = sleep_until(self.next_look) => {}
         }
-        if self.heartbeat <= Instant::now() {
-            return Ok(FeedAction::Send(String::new()));
+        if self.progress.borrow_and_update().failure.is_some() {
+            return Ok(FeedAction::End);
         }
-        self.progress.borrow_and_update();
-        let Changes { artifacts, next } = self.app.projections.changes(&self.tenant, self.position).await?;
-        self.next_look = Instant::now() + self.pause_after(next);
-        if artifacts.is_empty() {
-            if next != self.position {
-                self.position = next;
-                return Ok(FeedAction::Look);
-            }
-            return Ok(self.sleep().await);
+        let before = self.reader.position;
+        let interest =
+            Interest { tenant: &self.tenant, prefix: &self.prefix, seen: self.reader.seen_elsewhere.as_ref() };
+        let page = self.app.projections.changes(interest, before).await?;
+        self.next_look = Instant::now() + self.pause_after(&page);
+        let mut text: String = page.artifacts.iter().map(|change| self.change_event(change)).collect();
+        self.unclosed = self.unclosed.max(page.artifacts.iter().map(|change| change.token.stamp.time).max());
+        self.reader.advance(&self.app, &page);
+        let ends_later = page.artifacts.last().is_some_and(|last| last.position != page.next);
+        let is_closed = self.unclosed.is_some_and(|time| self.reader.has_closed(time) == Some(true));
+        let is_silent = text.is_empty() && self.heartbeat <= Instant::now();
+        if ends_later || is_silent || is_closed {
+            text.push_str(&self.position_event());
         }
-        let mut text = String::new();
-        for (artifact, position) in artifacts {
-            // A page may be a thousand looks into the engine, none of which has to wait.
-            tokio::task::coop::consume_budget().await;
-            let cursor = self.app.projections.cursor(&self.tenant, &artifact).await?;
-            let committed_version = cursor.map(|cursor| cursor.text.to_string());
-            let change = Change { artifact_id: artifact.into(), committed_version };
-            let data = serde_json::to_string(&change).expect("texts are JSON");
-            let _ = write!(text, "id: {position}\nevent: change\ndata: {data}\n\n");
-            self.told = Some(position);
-        }
-        self.position = next;
-        Ok(FeedAction::Send(text))
+        Ok(match text.is_empty() {
+            false => FeedAction::Send(text),
+            true if page.next == before => self.sleep().await,
+            true => FeedAction::Look,
+        })
     }
 
-    /// The pause after a read that reached `next`. It is short for a follower that lags, so that it does not fall back further.
-    fn pause_after(&self, next: Position) -> Duration {
-        let is_busy = next.sequence.saturating_sub(self.position.sequence) >= BUSY_CHANGES;
-        let is_behind = next.sequence < self.app.projections.position().sequence;
-        if is_busy && !is_behind { BUSY_PAUSE } else { PAGE_PAUSE }
+    fn change_event(&self, change: &Change) -> String {
+        let (version, is_retired) = (change.token.to_text(), change.status.is_none());
+        let data = v1::Change {
+            artifact_id: change.artifact.to_string(),
+            committed_version: (!is_retired).then(|| version.clone()),
+            status: change.status.as_ref().map(ToString::to_string),
+            retired_version: is_retired.then_some(version),
+        };
+        let data = serde_json::to_string(&data).expect("texts are JSON");
+        format!("id: {}\nevent: change\ndata: {data}\n\n", self.reader.bookmark(&self.app, change.position))
     }
 
-    /// Waits until there may be something to read. The end comes first, so that a busy feed cannot hide it.
+    fn position_event(&mut self) -> String {
+        self.unclosed.take_if(|time| self.reader.has_closed(*time) == Some(true));
+        format!("id: {}\nevent: position\ndata: {{}}\n\n", self.reader.bookmark(&self.app, self.reader.position))
+    }
+
+    /// The pause after a page. It is short for a follower that lags, so that it does not fall back further.
+    fn pause_after(&self, page: &Changes) -> Duration {
+        let is_busy = page.next.sequence.saturating_sub(self.reader.position.sequence) >= BUSY_CHANGES;
+        let is_behind = page.next.sequence < self.app.projections.position().sequence;
+        match (is_busy, is_behind) {
+            (_, true) if page.artifacts.is_empty() && self.reader.seen_elsewhere.is_some() => SKIPPING_PAUSE,
+            (true, false) => BUSY_PAUSE,
+            _ => PAGE_PAUSE,
+        }
+    }
+
+    /// Waits until there may be something to send. The end comes first, so that a busy feed cannot hide it.
     async fn sleep(&mut self) -> FeedAction {
+        let is_closing = self.unclosed.is_some_and(|time| self.reader.has_closed(time) == Some(false));
+        let until = if is_closing { self.heartbeat.min(Instant::now() + CLOSING_PAUSE) } else { self.heartbeat };
         tokio::select! {
             biased;
             () = stopped(&mut self.stopping) => FeedAction::End,
-            moved = self.progress.changed() => match moved {
-                Ok(()) if self.progress.borrow().failure.is_none() => FeedAction::Look,
-                _ => FeedAction::End,
-            },
-            () = tokio::time::sleep_until(self.heartbeat) => FeedAction::Send(String::new()),
+            moved = self.progress.changed() => if moved.is_ok() { FeedAction::Look } else { FeedAction::End },
+            () = sleep_until(until) => FeedAction::Look,
         }
     }
 }

@@ -9,22 +9,25 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
-use plimsoll_domain::id::{ArtifactId, TransitionId};
+use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
 use plimsoll_store::Cursor;
+use plimsoll_store::error::{ReadError, StoreFailure};
+use plimsoll_store::projection::{CursorEntry, Presence};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
+use super::position::AtLeast;
 use crate::app::{App, stopped};
 use crate::http::access::Caller;
 use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{
-    PREFER, ProjectionReader, Query, Wait, matches_none, parameters, preferred_wait, segment_text,
+    PREFER, ProjectionReader, Query, Wait, matches_none, newer_than, parameters, preferred_wait, segment_text,
 };
-use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED};
+use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED, entity_tag};
 
 parameters! {
     pub(super) struct Contains in Query {
@@ -39,7 +42,8 @@ parameters! {
 /// The version changes whenever the artifact does. With `If-None-Match`, the response is 304 if the version is still the same; with
 /// `Prefer: wait=N` too, it comes when the version changes, or after N seconds. With `contains`, the response comes when that transition is
 /// visible on this node: immediately or not at all without `Prefer`, within N seconds with it. With `contains` and `If-None-Match`, the
-/// node waits for the transition, and the version then decides between 200 and 304.
+/// node waits for the transition, and the version then decides between 200 and 304. A node that is behind the version of a waiting client
+/// treats the artifact as unchanged.
 ///
 /// If the id of an artifact is also a route, such as `changes`, percent-encode one of its letters.
 #[utoipa::path(
@@ -49,6 +53,7 @@ parameters! {
     params(
         ArtifactPath,
         Contains,
+        AtLeast,
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "The version that the client already has, in double quotes."),
         ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait, in seconds, at most 50.",
@@ -70,14 +75,17 @@ pub(super) async fn get_cursor(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    Query(Contains { contains }): Query<Contains>,
+    Query((Contains { contains }, at_least)): Query<(Contains, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let question = Question { app: &app, caller, artifact, contains, headers: &headers };
-    match preferred_wait(&headers) {
-        None => question.look().await?.or_else(Unmet::answer),
-        Some(wait) => Ok(([(PREFERENCE_APPLIED, wait.applied())], question.wait(wait).await).into_response()),
-    }
+    let wait = preferred_wait(&headers);
+    let question =
+        Question { app: &app, caller, artifact, contains, headers: &headers, deadline: wait.map(Wait::deadline) };
+    let response = match at_least.reach(&app, &question.caller, question.deadline).await {
+        Ok(()) => question.answer().await,
+        Err(error) => Err(error),
+    };
+    Ok((wait.map(|wait| [(PREFERENCE_APPLIED, wait.applied())]), response).into_response())
 }
 
 struct Question<'a> {
@@ -86,6 +94,8 @@ struct Question<'a> {
     artifact: ArtifactId,
     contains: Option<TransitionId>,
     headers: &'a HeaderMap,
+    /// `None` if the client does not wait.
+    deadline: Option<Instant>,
 }
 
 /// A condition that is not met yet, with the response for a timeout.
@@ -120,8 +130,15 @@ impl Question<'_> {
         {
             return Ok(Err(Unmet::NotYetReplicated));
         }
-        let cursor =
-            projections.cursor(&self.caller.tenant, &self.artifact).await?.ok_or_else(ApiError::not_projected)?;
+        let entry = projections.version(&self.caller.tenant, &self.artifact).await?;
+        // An older version is no change. Answering with it would make the client ask again at once.
+        if self.deadline.is_some() && self.contains.is_none() {
+            let known = entry.filter(|entry| entry.presence != Presence::Incomplete);
+            if let Some(theirs) = newer_than(self.headers, known.map(|entry| entry.token))? {
+                return Ok(Err(Unmet::Unchanged(not_modified(&theirs.to_text()))));
+            }
+        }
+        let cursor = entry.and_then(|entry| entry.cursor(self.artifact.clone())).ok_or_else(|| absent(entry))?;
         if !matches_none(self.headers, &cursor.text)? {
             return Ok(Ok(cursor_response(&cursor)));
         }
@@ -129,13 +146,17 @@ impl Question<'_> {
         Ok(if self.contains.is_some() { Ok(unchanged) } else { Err(Unmet::Unchanged(unchanged)) })
     }
 
-    async fn wait(&self, wait: Wait) -> Result<Response, ApiError> {
-        if let Ok(response) = self.look().await? {
-            return Ok(response);
+    async fn answer(&self) -> Result<Response, ApiError> {
+        match (self.look().await?, self.deadline) {
+            (Ok(response), _) => Ok(response),
+            (Err(unmet), None) => unmet.answer(),
+            (Err(_), Some(deadline)) => self.wait(deadline).await,
         }
+    }
+
+    async fn wait(&self, deadline: Instant) -> Result<Response, ApiError> {
         let _permit = self.app.requests.limits.waits.acquire_as(&self.caller)?;
         let _counted = self.app.metrics.waiter();
-        let deadline = Instant::now() + wait.duration();
         let mut stopping = self.app.stopping.clone();
         let bell = self.app.projections.notifier(&self.caller.tenant, &self.artifact);
         loop {
@@ -145,6 +166,10 @@ impl Question<'_> {
                 Ok(response) => return Ok(response),
                 Err(unmet) => unmet,
             };
+            // No change can come, so the client had better ask another node.
+            if let Some(failure) = self.app.projections.failure().filter(|failure| *failure != StoreFailure::Closed) {
+                return Err(ReadError::Failed(failure).into());
+            }
             // Stopping first: a node that stops must not be held up by an artifact that changes all the time.
             tokio::select! {
                 biased;
@@ -198,6 +223,16 @@ fn cursor_response(cursor: &Cursor) -> Response {
     response
 }
 
+/// 404 for an artifact with this entry, or none.
+fn absent(entry: Option<CursorEntry>) -> ApiError {
+    entry.and_then(CursorEntry::retired_version).map_or_else(ApiError::not_projected, ApiError::retired)
+}
+
+/// The problem for an artifact that a read has not found.
+pub(super) async fn not_found(app: &App, tenant: &TenantId, artifact: &ArtifactId) -> ApiError {
+    app.projections.version(tenant, artifact).await.map_or_else(ApiError::from, absent)
+}
+
 /// 304: the client has the state that `token` names.
 pub(super) fn not_modified(token: &str) -> Response {
     let mut response = Response::new(Body::empty());
@@ -206,13 +241,4 @@ pub(super) fn not_modified(token: &str) -> Response {
     headers.insert(header::ETAG, entity_tag(token));
     headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
     response
-}
-
-/// A token in double quotes.
-pub(super) fn entity_tag(token: &str) -> HeaderValue {
-    let mut quoted = Vec::with_capacity(token.len() + 2);
-    quoted.push(b'"');
-    quoted.extend_from_slice(token.as_bytes());
-    quoted.push(b'"');
-    HeaderValue::from_maybe_shared(Bytes::from(quoted)).expect("a token is visible ASCII")
 }

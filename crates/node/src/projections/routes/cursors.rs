@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use axum::body::Body;
 use axum::response::Response;
 use http::HeaderMap;
-use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_store::projection::CursorEntry;
 use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;
+use super::position::AtLeast;
 use crate::app::App;
 use crate::http::documented_problems::OfCursors;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, ProjectionReader, from_json, read_whole};
+use crate::http::extract::{ProjectionReader, Query, from_json, read_whole};
 use crate::http::response::cacheable_json;
 
 /// The most artifacts of one request.
@@ -25,13 +27,18 @@ const ARTIFACTS_MAX: usize = 1_000;
     post,
     path = "/projections/cursors",
     tag = "projections",
+    params(
+        AtLeast,
+        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
+            example = "wait=5"),
+    ),
     request_body(content = CursorsRequest, content_type = "application/json", description = "At most 1 MiB."),
     responses((status = 200, description = "The versions.", body = CursorsAnswer), OfCursors),
 )]
 pub(super) async fn post_cursors(
     app: App,
     ProjectionReader(caller): ProjectionReader,
-    _: NoQuery,
+    Query(at_least): Query<AtLeast>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
@@ -46,13 +53,21 @@ pub(super) async fn post_cursors(
         ArtifactId::parse(text).map_err(|rule| invalid(&format!("artifact_ids[{index}]"), rule))
     };
     let artifacts: Vec<ArtifactId> = artifact_ids.into_iter().enumerate().map(parse).collect::<Result<_, _>>()?;
-    let mut cursors = BTreeMap::new();
+    at_least.then(&app, (&caller, &headers), read(&app, &caller.tenant, artifacts)).await
+}
+
+async fn read(app: &App, tenant: &TenantId, artifacts: Vec<ArtifactId>) -> Result<Response, ApiError> {
+    let mut answer = CursorsAnswer { cursors: BTreeMap::new(), retired_versions: BTreeMap::new() };
     for artifact in artifacts {
-        let cursor = app.projections.cursor(&caller.tenant, &artifact).await?.map(|cursor| TokenAndTime {
+        let entry = app.projections.version(tenant, &artifact).await?;
+        if let Some(version) = entry.and_then(CursorEntry::retired_version) {
+            answer.retired_versions.insert(artifact.to_string(), version.to_text());
+        }
+        let cursor = entry.and_then(|entry| entry.cursor(artifact.clone())).map(|cursor| TokenAndTime {
             committed_version: cursor.text.to_string(),
             updated_at: updated_at(&cursor.text).to_owned(),
         });
-        cursors.insert(artifact.into(), cursor);
+        answer.cursors.insert(artifact.into(), cursor);
     }
-    Ok(cacheable_json(&CursorsAnswer { cursors }))
+    Ok(cacheable_json(&answer))
 }

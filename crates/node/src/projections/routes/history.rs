@@ -2,17 +2,20 @@
 
 use axum::response::Response;
 use http::HeaderMap;
+use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{Decider, Place};
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
 
 use super::artifact_path::ArtifactPath;
+use super::cursor::not_found;
 use super::explanation::said;
+use super::position::AtLeast;
 use super::projection;
 use super::retirement::retirement;
 use crate::app::App;
 use crate::http::access::{Caller, Scope};
-use crate::http::documented_problems::OfArtifact;
+use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, parameters, true_or_false};
 use crate::http::page::{self, List, Paging};
@@ -36,22 +39,40 @@ parameters! {
     get,
     path = "/projections/{artifact_id}/transitions",
     tag = "projections",
-    params(ArtifactPath, Reach, Paging),
-    responses((status = 200, description = "A page of the history.", body = HistoryPage), OfArtifact),
+    params(
+        ArtifactPath,
+        Reach,
+        Paging,
+        AtLeast,
+        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
+            example = "wait=5"),
+    ),
+    responses((status = 200, description = "A page of the history.", body = HistoryPage), OfCursor),
 )]
 pub(super) async fn get_history(
     app: App,
     ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    Query((Reach { retired, hidden }, paging)): Query<(Reach, Paging)>,
+    Query(((reach, paging), at_least)): Query<((Reach, Paging), AtLeast)>,
     headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let reading = read(&app, (&caller, &headers), artifact, reach, paging);
+    at_least.then(&app, (&caller, &headers), reading).await
+}
+
+async fn read(
+    app: &App,
+    (caller, headers): (&Caller, &HeaderMap),
+    artifact: ArtifactId,
+    Reach { retired, hidden }: Reach,
+    paging: Paging,
 ) -> Result<Response, ApiError> {
     let (tenant, limit) = (&caller.tenant, paging.limit());
     let before = paging.after(List::History, Place::parse)?;
     let mut of_retired = None;
     if retired == Some(true) || hidden == Some(true) {
         if !caller.has_token {
-            app.authorize(&headers, Scope::Read)?;
+            app.authorize(headers, Scope::Read)?;
         }
         of_retired = app.projections.hidden_history(tenant, &artifact, before, limit).await?;
         of_retired.take_if(|(latest, _)| latest.is_revived && hidden != Some(true));
@@ -60,9 +81,9 @@ pub(super) async fn get_history(
         Some((latest, page)) => (Some(retirement(&latest)), Some(page)),
         None => (None, app.projections.history(tenant, &artifact, before, limit).await?),
     };
-    let page = page.ok_or_else(ApiError::not_projected)?;
+    let Some(page) = page else { return Err(not_found(app, tenant, &artifact).await) };
     Ok(cacheable_json(&HistoryPage {
-        items: page.items.iter().filter_map(|past| entry(past, &caller)).collect(),
+        items: page.items.iter().filter_map(|past| entry(past, caller)).collect(),
         next: page.next.map(|place| page::encode(List::History, &place.to_string())),
         retirement,
     }))

@@ -1,14 +1,16 @@
 //! `GET /projections`, and the statuses that it can be filtered by.
 
 use axum::response::Response;
-use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_store::projection::Summary;
+use http::HeaderMap;
+use plimsoll_domain::id::{ArtifactId, Status, TenantId};
+use plimsoll_store::projection::{ListFilter, Summary};
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;
+use super::position::AtLeast;
 use crate::app::App;
 use crate::http::access::Caller;
-use crate::http::documented_problems::OfListing;
+use crate::http::documented_problems::{OfListing, OfProjectionList};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, any_text, parameters};
 use crate::http::page::{self, List, Paging};
@@ -26,6 +28,13 @@ parameters! {
     }
 }
 
+parameters! {
+    pub(super) struct Prefix in Query {
+        /// Only artifacts whose id begins with this text, byte for byte. End it with `/` for a folder: `specs/` leaves out `specs-old/a`.
+        prefix: Option<String> = any_text,
+    }
+}
+
 /// List artifacts
 ///
 /// All artifacts of the tenant with their statuses, without refs, sorted by the bytes of their ids. A page can have fewer than `limit`
@@ -34,18 +43,33 @@ parameters! {
     get,
     path = "/projections",
     tag = "projections",
-    params(Filters, Paging),
-    responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfListing),
+    params(
+        Filters,
+        Prefix,
+        Paging,
+        AtLeast,
+        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
+            example = "wait=5"),
+    ),
+    responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfProjectionList),
 )]
 pub(super) async fn list_projections(
     app: App,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
-    Query((Filters { status, search }, paging)): Query<(Filters, Paging)>,
+    ProjectionReader(caller): ProjectionReader,
+    Query((selection, at_least)): Query<(Selection, AtLeast)>,
+    headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let limit = paging.limit();
+    at_least.then(&app, (&caller, &headers), list(&app, &caller.tenant, selection)).await
+}
+
+type Selection = ((Filters, Prefix), Paging);
+
+async fn list(app: &App, tenant: &TenantId, selection: Selection) -> Result<Response, ApiError> {
+    let ((Filters { status, search }, Prefix { prefix }), paging) = selection;
     let after = paging.after(List::Projections, |name| ArtifactId::parse(name).ok())?;
+    let filter = ListFilter { prefix: prefix.as_deref().unwrap_or_default(), status: status.as_ref() };
     let search = SearchText::new(search.as_deref());
-    let page = app.projections.search(&tenant, |id| search.matches(id), status.as_ref(), after.as_ref(), limit).await?;
+    let page = app.projections.list(tenant, filter, |id| search.matches(id), after.as_ref(), paging.limit()).await?;
     let body = ProjectionPage {
         items: page.items.into_iter().map(summary).collect(),
         next: page.next.map(|artifact| page::encode(List::Projections, artifact.as_str())),

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
+use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
@@ -9,12 +10,12 @@ use plimsoll_wire::http::v1;
 use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
 use super::cursor;
+use super::position::AtLeast;
 use crate::app::App;
-use crate::http::access::Caller;
-use crate::http::documented_problems::OfArtifact;
+use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, ProjectionReader, matches_none};
-use crate::http::response::cacheable_json;
+use crate::http::extract::{ProjectionReader, Query, matches_none};
+use crate::http::response::{cacheable_json, entity_tag};
 
 /// Read the status of an artifact
 ///
@@ -27,6 +28,9 @@ use crate::http::response::cacheable_json;
     tag = "projections",
     params(
         ArtifactPath,
+        AtLeast,
+        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
+            example = "wait=5"),
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "The version that the client already has, in double quotes."),
     ),
@@ -35,24 +39,30 @@ use crate::http::response::cacheable_json;
             headers(("ETag" = String, description = "The version, in double quotes."))),
         (status = 304, description = "The client already has the current version.",
             headers(("ETag" = String, description = "The version, in double quotes."))),
-        OfArtifact,
+        OfCursor,
     ),
 )]
 pub(super) async fn get_projection(
     app: App,
-    ProjectionReader(Caller { tenant, .. }): ProjectionReader,
+    ProjectionReader(caller): ProjectionReader,
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
-    _: NoQuery,
+    Query(at_least): Query<AtLeast>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    if let Some(cursor) = app.projections.cursor(&tenant, &artifact).await?
-        && matches_none(&headers, &cursor.text)?
+    at_least.then(&app, (&caller, &headers), read(&app, &caller.tenant, artifact, &headers)).await
+}
+
+async fn read(app: &App, tenant: &TenantId, artifact: ArtifactId, headers: &HeaderMap) -> Result<Response, ApiError> {
+    if let Some(cursor) = app.projections.cursor(tenant, &artifact).await?
+        && matches_none(headers, &cursor.text)?
     {
         return Ok(cursor::not_modified(&cursor.text));
     }
-    let whole = app.projections.projection(&tenant, &artifact).await?.ok_or_else(ApiError::not_projected)?;
+    let Some(whole) = app.projections.projection(tenant, &artifact).await? else {
+        return Err(cursor::not_found(app, tenant, &artifact).await);
+    };
     let token = whole.token.to_text();
-    let entity_tag = cursor::entity_tag(&token);
+    let entity_tag = entity_tag(&token);
     let body = v1::Projection {
         artifact_id: artifact.into(),
         status: whole.winner.status.into(),

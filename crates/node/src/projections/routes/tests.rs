@@ -3,6 +3,7 @@
 mod batches;
 mod documents;
 mod events;
+mod positions;
 mod reads;
 mod waits;
 mod writes;

@@ -7,12 +7,12 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
-use super::{accepted_write, cursor, submitting};
+use super::{accepted_write, submitting};
 use crate::app::App;
 use crate::http::documented_problems::OfTransition;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};
-use crate::http::response::json;
+use crate::http::response::{entity_tag, json};
 
 /// Post a transition
 ///
@@ -62,7 +62,7 @@ pub(super) async fn post_transition(app: App, request: Request) -> Result<Respon
         waited.into_iter().collect::<Result<(), _>>()?;
     }
     let body = accepted_write::body(&artifact, &transition, &accepted);
-    let entity_tag = cursor::entity_tag(&body.committed_version);
+    let entity_tag = entity_tag(&body.committed_version);
     let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
     Ok((status, [(header::ETAG, entity_tag)], json(&body)).into_response())
 }

@@ -80,7 +80,7 @@ impl Committer {
         let sequence = layout::read_meta(&*engine, layout::SEQUENCE, v1::decode_number)?;
         let fingerprint = layout::read_meta(&*engine, layout::FINGERPRINT, v1::decode_fingerprint)?;
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
-        let shared = Arc::new(Shared::new(sequence, options.cursor_cache_bytes, identity, ranges));
+        let shared = Arc::new(Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges));
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         let state = State {
             node: identity.node,

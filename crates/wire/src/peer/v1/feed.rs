@@ -1,11 +1,16 @@
 //! The frames of a feed, and the acknowledgements of its followers.
 
 use plimsoll_domain::id::NodeId;
+use plimsoll_domain::projection::Fingerprint;
+use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::super::{Blob, FrameError, decode, decode_whole, encode, encode_bare};
 use super::recent::Recent;
 use super::{FIRST, ROSTER_MAX};
+
+/// The version that brought the question `tip`.
+const SCHEMA_TIP: u8 = 15;
 
 /// Which facts of a feed are wanted, by the node that stamped them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +59,23 @@ pub struct Relayed {
     pub clock: u64,
 }
 
+/// The follower has every fact that a node has stamped up to a time, and that node will stamp no more as early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Promise {
+    pub node: NodeId,
+    pub time: UnixNanos,
+}
+
+/// The end of a node's feed: the answer to the question `tip`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tip {
+    pub incarnation: u64,
+    /// The sequence of its latest durable fact.
+    pub sequence: u64,
+    /// Its facts at that moment, or a little later.
+    pub facts: Fingerprint,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pulse {
     /// Everything wanted up to this sequence has been sent.
@@ -92,6 +114,8 @@ pub enum Downstream {
     },
     Page(Page),
     Pulse(Pulse),
+    /// The sender's own promise, and those that it relays. They hold once the pages before them are applied.
+    Promises(Vec<Promise>),
 }
 
 /// A follower's acknowledgement.
@@ -152,6 +176,8 @@ enum DownstreamV1 {
         length: u64,
         facts: Blob,
     },
+    /// From version 15 on: nodes, each with its time.
+    Promises(Vec<(u64, u64)>),
 }
 
 pub fn encode_follow(follow: &Follow) -> Vec<u8> {
@@ -166,10 +192,7 @@ pub fn decode_follow(frame: &[u8]) -> Result<Follow, FrameError> {
     let FollowV1 { incarnation, after, wanted } = decode(FIRST, frame)?;
     let wanted = match wanted {
         WantedV1::Own => Wanted::Own,
-        WantedV1::AllBut(nodes) if nodes.len() > ROSTER_MAX => {
-            return Err(FrameError::Field { field: "wanted", rule: format!("must name at most {ROSTER_MAX} nodes") });
-        }
-        WantedV1::AllBut(nodes) => Wanted::AllBut(nodes.into_iter().map(NodeId::new).collect()),
+        WantedV1::AllBut(nodes) => Wanted::AllBut(of_members("wanted", nodes)?.map(NodeId::new).collect()),
     };
     Ok(Follow { incarnation, after, wanted })
 }
@@ -193,6 +216,9 @@ pub fn encode_downstream(recent: &mut Recent, frame: &Downstream) -> Vec<u8> {
                 .collect(),
         }),
         Downstream::Page(page) => page_body(recent, page),
+        Downstream::Promises(promises) => {
+            DownstreamV1::Promises(promises.iter().map(|promise| (promise.node.number(), promise.time.get())).collect())
+        }
     };
     encode(FIRST, &body)
 }
@@ -226,11 +252,7 @@ pub fn decode_downstream(recent: &mut Recent, frame: &[u8]) -> Result<Downstream
         }
         DownstreamV1::Pulse(PulseV1 { told, ahead, clock, echo, facts, ready, relayed }) => {
             let durable = told.saturating_add(ahead);
-            if relayed.len() > ROSTER_MAX {
-                let rule = format!("must name at most {ROSTER_MAX} nodes");
-                return Err(FrameError::Field { field: "relayed", rule });
-            }
-            let relayed = relayed.into_iter().map(|(node, incarnation, sequence, clock)| Relayed {
+            let relayed = of_members("relayed", relayed)?.map(|(node, incarnation, sequence, clock)| Relayed {
                 node: NodeId::new(node),
                 incarnation,
                 sequence,
@@ -238,7 +260,29 @@ pub fn decode_downstream(recent: &mut Recent, frame: &[u8]) -> Result<Downstream
             });
             Downstream::Pulse(Pulse { told, durable, clock, echo, facts, ready, relayed: relayed.collect() })
         }
+        DownstreamV1::Promises(promises) => {
+            let promise = |(node, time)| Promise { node: NodeId::new(node), time: UnixNanos::new(time) };
+            Downstream::Promises(of_members("promises", promises)?.map(promise).collect())
+        }
     })
+}
+
+/// Checks a list that has at most one item for each member.
+fn of_members<Item>(field: &'static str, items: Vec<Item>) -> Result<impl Iterator<Item = Item>, FrameError> {
+    if items.len() > ROSTER_MAX {
+        return Err(FrameError::Field { field, rule: format!("must name at most {ROSTER_MAX} nodes") });
+    }
+    Ok(items.into_iter())
+}
+
+/// Writes the answer to the question `tip`, with its length.
+pub fn encode_tip(tip: Tip) -> Vec<u8> {
+    encode(SCHEMA_TIP, &(tip.incarnation, tip.sequence, tip.facts.count, tip.facts.sum))
+}
+
+pub fn decode_tip(frame: &[u8]) -> Result<Tip, FrameError> {
+    let (incarnation, sequence, count, sum) = decode(SCHEMA_TIP, frame)?;
+    Ok(Tip { incarnation, sequence, facts: Fingerprint { sum, count } })
 }
 
 fn order() -> FrameError {

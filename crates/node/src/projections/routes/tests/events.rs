@@ -98,6 +98,32 @@ async fn a_stream_is_resumed() {
 }
 
 #[tokio::test]
+async fn an_event_has_the_status_or_the_version_of_the_retirement() {
+    let node = Node::new();
+    let mut events = Events::open(&node, changes()).await;
+    events.next().await.unwrap();
+    let mut data = async || -> Value {
+        serde_json::from_str(events.next().await.unwrap().split_once("data: ").unwrap().1).unwrap()
+    };
+    let version = node.accept("a", "t-1", "in_review").await;
+    assert_eq!(data().await, json!({"artifact_id": "a", "committed_version": version, "status": "in_review"}));
+    node.send(Call::new(Method::DELETE, "/projections/a")).await;
+    let retired = node.send(get("/projections/a")).await.json()["retired_version"].clone();
+    assert!(retired.as_str().unwrap() > version.as_str());
+    assert_eq!(data().await, json!({"artifact_id": "a", "committed_version": null, "retired_version": retired}));
+}
+
+#[tokio::test]
+async fn a_prefix_leaves_out_other_artifacts() {
+    let node = Node::new();
+    let mut events = Events::open(&node, get("/projections/changes?prefix=sp%C3%A9cs%2F")).await;
+    for artifact in ["spécs-old/a", "spécs", "SPÉCS/a", "spécs/a"] {
+        node.accept(artifact, &format!("t-{}", artifact.escape_unicode()), "s").await;
+    }
+    assert_eq!(events.change().await.1, "spécs/a");
+}
+
+#[tokio::test]
 async fn a_long_backlog_comes_in_pages() {
     let node = Node::new();
     for number in 0..2_500 {

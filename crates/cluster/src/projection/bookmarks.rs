@@ -1,0 +1,130 @@
+//! Makes sense of a position that another member has given to a reader: where to go on in this node's feed, and whether this node has all
+//! that the reader may have seen.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_store::error::ReadError;
+use plimsoll_store::projection::{Bookmark, ClosedTime, Portable, Position};
+use plimsoll_wire::peer::v1::{Tip, decode_tip};
+use thiserror::Error;
+use tokio::time::sleep;
+
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::members::roster::Watermark;
+use crate::net::link::LinkError;
+use crate::projection::anti_entropy::{RunError, run_with};
+use crate::projection::promises;
+
+/// How often a waiting read looks at the closed time, and tries again to fetch.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Why this node cannot tell what the reader of a position has seen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum Unusable {
+    #[error("the position belongs to a node that is not a member of this cluster")]
+    NoMember,
+    #[error("the position belongs to a node that was restored since")]
+    Restored,
+    #[error("the position is valid only at its own node, which was alone or beside an earlier release")]
+    NotPortable,
+    #[error("the position belongs to a node that had never been in touch with all members")]
+    NeverClosed,
+}
+
+/// A position of another member.
+#[derive(Debug, Clone, Copy)]
+pub struct Foreign<'a> {
+    end: Position,
+    portable: &'a Portable,
+}
+
+impl<'a> Foreign<'a> {
+    /// The facts that the reader has seen for certain.
+    pub fn seen(self) -> Result<&'a ClosedTime, Unusable> {
+        Some(&self.portable.seen).filter(|seen| !seen.is_unknown()).ok_or(Unusable::NeverClosed)
+    }
+}
+
+impl Cluster {
+    /// Up to when this node has every fact, among those that are durable when this returns. `None` while a member has an earlier release.
+    pub fn closed_time(&self) -> Option<ClosedTime> {
+        promises::are_known_to_all(&self.context).then(|| promises::closed_time(&self.context))
+    }
+
+    /// Checks a position that this node did not give.
+    pub fn foreign<'a>(&self, bookmark: &'a Bookmark) -> Result<Foreign<'a>, Unusable> {
+        let end = bookmark.end();
+        let incarnation = self.context.roster.peer(end.node, |peer| peer.entry.member.incarnation);
+        match (incarnation, &bookmark.portable) {
+            (None, _) => Err(Unusable::NoMember),
+            // The reader may have seen facts that no member has any more.
+            (Some(incarnation), _) if incarnation != end.incarnation => Err(Unusable::Restored),
+            (_, None) => Err(Unusable::NotPortable),
+            (_, Some(portable)) => Ok(Foreign { end, portable }),
+        }
+    }
+
+    /// A position in this node's feed before which `seen` covers every fact.
+    pub fn first_unseen(&self, seen: &ClosedTime) -> Result<Position, ReadError> {
+        let Context { projections, roster, .. } = &*self.context;
+        // Marks go by time alone, and a member that has joined since may have brought old facts.
+        let names_all =
+            seen.includes(self.node()) && roster.view(|peers| peers.keys().all(|node| seen.includes(*node)));
+        let sequence = if names_all { projections.marked_sequence(seen.time)? } else { 0 };
+        Ok(Position { sequence, ..projections.position() })
+    }
+
+    /// Whether every fact is known to be here that the other member had when it gave the position.
+    pub fn has_reached(&self, foreign: Foreign<'_>) -> bool {
+        let Foreign { end, portable: Portable { seen, latest, .. } } = foreign;
+        let covers_end =
+            |fetched: Watermark| fetched.incarnation == end.incarnation && fetched.sequence >= end.sequence;
+        self.context.roster.peer(end.node, |peer| covers_end(peer.fetched)) == Some(true)
+            || (!seen.is_unknown() && promises::closed_time(&self.context).reaches(*latest, seen))
+    }
+
+    /// Waits until [`Cluster::has_reached`]. Promises take a heartbeat or two, and do not come while any member is away. So this also
+    /// fetches what is missing from the member that gave the position. Cancel-safe.
+    pub async fn reach(&self, foreign: Foreign<'_>) {
+        let fetching = async {
+            loop {
+                if let Err(error) = self.fetch(foreign).await {
+                    tracing::debug!(peer = %foreign.end.node, %error, "cannot fetch what a read waits for");
+                }
+                if self.has_reached(foreign) {
+                    return;
+                }
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let promised = async {
+            while !self.has_reached(foreign) {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = promised => {}
+            () = fetching => {}
+        }
+    }
+
+    /// Runs anti-entropy with the member. If the feeds have brought all its facts, that is one round trip.
+    async fn fetch(&self, foreign: Foreign<'_>) -> Result<(), RunError> {
+        let (context, node) = (&*self.context, foreign.end.node);
+        let fetching = context.roster.peer(node, |peer| Arc::clone(&peer.fetching)).ok_or(LinkError::Ended)?;
+        let _turn = fetching.lock().await;
+        if self.has_reached(foreign) {
+            return Ok(());
+        }
+        let link = context.roster.link(node).ok_or(LinkError::Ended)?;
+        let Tip { incarnation, sequence, facts } = link.ask_for("tip", Vec::new(), ANSWER_TIME_MAX, decode_tip).await?;
+        run_with(context, &link, facts).await?;
+        context.roster.update(node, |peer| peer.fetched = Watermark { incarnation, sequence });
+        Ok(())
+    }
+}

@@ -1,0 +1,127 @@
+//! Finds out up to which time this node has every fact of the cluster: its [`ClosedTime`].
+//!
+//! Each node promises its followers: "you have all that I have stamped up to this time, and I will stamp nothing as early". The time is the
+//! latest stamp on its disk, whoever gave it, so a promise rests on no wall clock and survives a crash. The least promise of all members is
+//! closed. In an idle cluster that is the stamp of the last write; while a member is away, it stands still.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use plimsoll_domain::id::NodeId;
+use plimsoll_domain::planted::{self, Bug};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::ClosedTime;
+use plimsoll_wire::peer::HAS_PROMISES;
+use plimsoll_wire::peer::v1::{Promise, RosterEntry, Wanted};
+use tokio::time::sleep;
+
+use crate::context::Context;
+use crate::mutex::lock;
+
+/// How often the closed time is stored, if it has changed. After a restart it is at most this much older.
+const STORE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// This node's closed time. It holds for the facts that are durable when this returns.
+pub(crate) fn closed_time(context: &Context) -> ClosedTime {
+    let stored = lock(&context.closed_time);
+    promised_by_all(context).filter(|closed| closed.time >= stored.time).unwrap_or_else(|| stored.clone())
+}
+
+fn promised_by_all(context: &Context) -> Option<ClosedTime> {
+    // Until it is ready, there may be members that the node has not heard of.
+    let own = own_promise(context).filter(|_| context.lifecycle.is_ready() && !context.lifecycle.awaits_contact())?;
+    context.roster.view(|peers| {
+        let mut awaited =
+            peers.values().filter(|peer| peer.counts_for_staleness() && !planted::has(Bug::ClosedTooEarly));
+        let time = awaited.try_fold(own, |time, peer| Some(time.min(peer.promised?)))?;
+        Some(ClosedTime::new(time, peers.keys().copied().chain([context.node()])))
+    })
+}
+
+/// A restored node cannot say that others have all its facts, as it does not know them all.
+fn own_promise(context: &Context) -> Option<UnixNanos> {
+    (!context.roster.lacks_own_facts()).then(|| context.projections.progress().latest)
+}
+
+/// Stores the closed time, for ever.
+pub(crate) async fn run(context: Arc<Context>) {
+    loop {
+        sleep(STORE_INTERVAL).await;
+        let closed = closed_time(&context);
+        if closed != *lock(&context.closed_time) {
+            lock(&context.closed_time).clone_from(&closed);
+            // An older closed time is as true.
+            if let Err(error) = context.projections.store_closed_time(&closed).await {
+                tracing::debug!(%error, "cannot store the closed time");
+            }
+        }
+    }
+}
+
+/// Whether every member knows promises. An earlier release makes none, and could not read the positions that rest on them.
+pub(crate) fn are_known_to_all(context: &Context) -> bool {
+    context.options.versions.newest >= HAS_PROMISES
+        && context.roster.view(|peers| peers.values().all(|peer| peer.entry.gone || knows_promises(&peer.entry)))
+}
+
+const fn knows_promises(entry: &RosterEntry) -> bool {
+    entry.member.versions.newest >= HAS_PROMISES
+}
+
+/// The promises for one follower. Each is held back until the feed has carried the facts that it covers.
+#[derive(Default)]
+pub(crate) struct Outbox {
+    /// With the sequence that the feed has to reach.
+    held: Option<(u64, Vec<Promise>)>,
+    sent: Vec<Promise>,
+}
+
+impl Outbox {
+    /// The promises that are due now that the feed has reached `told`, unless the follower has them already.
+    pub(crate) fn take_due(&mut self, context: &Context, follower: NodeId, wanted: &Wanted, told: u64) -> Vec<Promise> {
+        let is_understood = context.roster.peer(follower, |peer| knows_promises(&peer.entry)) == Some(true);
+        if !is_understood || context.options.versions.newest < HAS_PROMISES {
+            return Vec::new();
+        }
+        let is_due = |(sequence, _): &mut (u64, Vec<Promise>)| *sequence <= told;
+        let earlier = self.held.take_if(is_due);
+        self.held.get_or_insert_with(|| {
+            let promises = promises(context, wanted);
+            (context.projections.position().sequence, promises)
+        });
+        let Some((_, due)) = self.held.take_if(is_due).or(earlier) else { return Vec::new() };
+        let new = due.iter().filter(|promise| !self.sent.contains(promise)).copied().collect();
+        self.sent = due;
+        new
+    }
+
+    /// A fact that the held promises cover may have moved, to a place up to this sequence.
+    pub(crate) fn hold_until(&mut self, sequence: u64) {
+        self.held.iter_mut().for_each(|(until, _)| *until = sequence);
+    }
+}
+
+/// This node's promise, and for a neighbour those of the nodes whose facts its feed passes on.
+fn promises(context: &Context, wanted: &Wanted) -> Vec<Promise> {
+    let mut promises = Vec::from_iter(own_promise(context).map(|time| Promise { node: context.node(), time }));
+    if let Wanted::AllBut(left_out) = wanted {
+        context.roster.view(|peers| {
+            let relayed = peers.iter().filter(|(node, _)| !left_out.contains(node));
+            promises.extend(relayed.filter_map(|(node, peer)| Some(Promise { node: *node, time: peer.promised? })));
+        });
+    }
+    promises
+}
+
+/// Records the promises in the feed of `peer`, once the pages before them are durable.
+pub(crate) fn record(context: &Context, peer: NodeId, promises: &[Promise]) {
+    let region = &context.roster.here().region;
+    for Promise { node, time } in promises {
+        context.roster.update(*node, |promiser| {
+            // An earlier filter on this feed may have left out the facts of another neighbour.
+            if *node == peer || promiser.entry.member.region != *region {
+                promiser.promised = promiser.promised.max(Some(*time));
+            }
+        });
+    }
+}

@@ -1,0 +1,171 @@
+//! Promises, closed times, and reads that wait for another member's position.
+
+use plimsoll_store::projection::{Bookmark, ClosedTime, Portable};
+use plimsoll_wire::peer::HAS_PROMISES;
+use tokio::time::{sleep, timeout};
+
+use super::*;
+use crate::projection::bookmarks::Unusable;
+
+/// Many heartbeats.
+const LONG: Duration = Duration::from_mins(1);
+
+fn closed(member: &Member) -> ClosedTime {
+    member.cluster.closed_time().unwrap()
+}
+
+fn latest(member: &Member) -> UnixNanos {
+    member.projections.progress().latest
+}
+
+/// The position of a reader that has read all of a member's feed.
+fn bookmark(member: &Member) -> Bookmark {
+    let (seen, position) = (closed(member), member.projections.position());
+    Bookmark { position, portable: Some(Portable { seen, end: position.sequence, latest: latest(member) }) }
+}
+
+async fn all_have_closed(members: &[Member], time: UnixNanos) {
+    let names_all = |closed: &ClosedTime| members.iter().all(|member| closed.includes(member.cluster.node()));
+    until("all have closed it", || members.iter().map(closed).all(|closed| closed.time == time && names_all(&closed)))
+        .await;
+}
+
+async fn stop_all(members: Vec<Member>) {
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_cluster_closes_its_last_write_also_through_relays() {
+    let members = Net::default().start_all(&["eu", "eu", "eu", "us", "us"]).await;
+    members[0].post("spec", "t-1").await;
+    sleep(Duration::from_secs(1)).await;
+    members[4].post("spec", "t-2").await;
+    all_have_closed(&members, latest(&members[4])).await;
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_closed_time_stands_still_while_a_member_is_away_and_survives_a_restart() {
+    let (net, engine) = (Net::default(), Memory::new());
+    let first = || Spec { engine: engine.clone(), ..Spec::new(1, "eu") };
+    let mut members = vec![net.start(first()).await, net.start(Spec::new(2, "us")).await];
+    members[0].post("spec", "t-1").await;
+    let in_touch = latest(&members[0]);
+    all_have_closed(&members, in_touch).await;
+    members.remove(1).stop().await;
+    members[0].post("spec", "t-2").await;
+    sleep(LONG).await;
+    assert_eq!(closed(&members[0]).time, in_touch);
+    stop_all(members).await;
+    let again = net.start(Spec { seed: 11, ..first() }).await;
+    assert_eq!(closed(&again).time, in_touch);
+    again.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_gets_the_facts_of_a_dead_member_from_the_node_that_has_told_them() {
+    let members = Net::default().start_all(&["eu", "eu", "eu"]).await;
+    members[0].post("spec", "t-1").await;
+    all_have_closed(&members, latest(&members[0])).await;
+    let [told, asked, dying] = <[Member; 3]>::try_from(members).ok().unwrap();
+    asked.cluster.set_cut(true);
+    dying.post("spec", "t-2").await;
+    until("it has arrived", || told.projections.fingerprint().unwrap().count == 2).await;
+    dying.stop().await;
+    told.post("other", "t-3").await;
+    let bookmark = bookmark(&told);
+    let foreign = asked.cluster.foreign(&bookmark).unwrap();
+    assert!(timeout(LONG, asked.cluster.reach(foreign)).await.is_err(), "it is cut off");
+    asked.cluster.set_cut(false);
+    timeout(LONG, asked.cluster.reach(foreign)).await.unwrap();
+    assert_eq!(asked.projections.fingerprint().unwrap().count, 3);
+    assert!(closed(&told).time < latest(&told), "no promise has helped");
+    stop_all(vec![told, asked]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_position_can_be_read_at_after_its_node_has_died() {
+    let mut members = Net::default().start_all(&["eu", "us", "ap"]).await;
+    members[0].post("spec", "t-1").await;
+    all_have_closed(&members, latest(&members[0])).await;
+    let bookmark = bookmark(&members[0]);
+    members.remove(0).stop().await;
+    assert!(members[0].cluster.has_reached(members[0].cluster.foreign(&bookmark).unwrap()));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn marks_spare_the_old_part_of_the_log_until_a_member_joins_that_the_position_does_not_name() {
+    let net = Net::default();
+    let mut members = net.start_all(&["eu", "eu"]).await;
+    for number in 0..1_000 {
+        members[0].post("spec", &format!("t-{number}")).await;
+    }
+    all_have_closed(&members, latest(&members[0])).await;
+    sleep(LONG).await;
+    let seen = closed(&members[0]);
+    assert_eq!(members[1].cluster.first_unseen(&seen).unwrap().sequence, 1_000);
+    members.push(net.start(Spec::new(3, "eu")).await);
+    all_have_closed(&members, seen.time).await;
+    assert_eq!(members[1].cluster.first_unseen(&seen).unwrap().sequence, 0);
+    assert_eq!(members[1].cluster.first_unseen(&closed(&members[0])).unwrap().sequence, 1_000);
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_node_has_its_own_later_writes_before_it_is_ready_and_its_old_positions_are_void() {
+    let (net, engine) = (Net::default(), Memory::new());
+    let other = net.start(Spec::new(1, "eu")).await;
+    let mut members = vec![other, net.start(Spec { engine: engine.clone(), ..Spec::new(2, "us") }).await];
+    members[1].post("spec", "t-1").await;
+    all_have_closed(&members, latest(&members[1])).await;
+    let snapshot = engine.backup();
+    members[1].post("spec", "t-2").await;
+    converged(&members, 2).await;
+    let bookmark = bookmark(&members[1]);
+    members.remove(1).stop().await;
+    Projections::set_restored(&snapshot, StoredIdentity { node: NodeId::new(9), incarnation: 9 }).unwrap();
+    members.push(net.start(Spec { engine: snapshot, seed: 12, ..Spec::new(2, "us") }).await);
+    until("it is ready", || members[1].cluster.is_ready()).await;
+    assert_eq!(members[1].projections.fingerprint().unwrap().count, 2);
+    assert_eq!(members[0].cluster.foreign(&bookmark).err(), Some(Unusable::Restored));
+    until("the restore is over", || !members[1].projections.is_restored().unwrap()).await;
+    members[0].post("spec", "t-3").await;
+    all_have_closed(&members, latest(&members[0])).await;
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_node_claims_no_freshness_while_a_member_that_may_have_its_writes_is_away() {
+    let (net, engine) = (Net::default(), Memory::new());
+    let mut members = net.start_all(&["eu", "us"]).await;
+    members.push(net.start(Spec { engine: engine.clone(), ..Spec::new(3, "ap") }).await);
+    members[2].post("spec", "t-1").await;
+    let before = latest(&members[2]);
+    all_have_closed(&members, before).await;
+    members.remove(2).stop().await;
+    Projections::set_restored(&engine, StoredIdentity { node: NodeId::new(9), incarnation: 9 }).unwrap();
+    members[1].cluster.set_cut(true);
+    members.push(net.start(Spec { engine, seed: 13, ..Spec::new(3, "ap") }).await);
+    sleep(LONG).await;
+    assert!(members[2].cluster.is_ready() && members[2].projections.is_restored().unwrap());
+    assert_eq!(members[2].cluster.freshness().staleness, None);
+    members[1].cluster.set_cut(false);
+    until("it is fresh", || members[2].cluster.freshness().staleness.is_some()).await;
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn positions_are_not_portable_beside_an_earlier_release() {
+    let net = Net::default();
+    let versions = Versions { newest: HAS_PROMISES - 1, ..SPOKEN };
+    let members = vec![net.start(Spec::new(1, "eu")).await, net.start(Spec { versions, ..Spec::new(2, "eu") }).await];
+    members[0].post("spec", "t-1").await;
+    converged(&members, 1).await;
+    assert!(members.iter().all(|member| member.cluster.closed_time().is_none()));
+    let plain = Bookmark { position: members[1].projections.position(), portable: None };
+    assert_eq!(members[0].cluster.foreign(&plain).err(), Some(Unusable::NotPortable));
+    stop_all(members).await;
+}

@@ -1,0 +1,90 @@
+//! Positions of the change feed in requests, and reads that wait for one.
+//!
+//! Behind a load balancer, an event comes from one member and the read that it causes goes to another. With the position of the event, that
+//! read has at least what the event told.
+
+use axum::response::{IntoResponse as _, Response};
+use http::HeaderMap;
+use plimsoll_cluster::cluster::Cluster;
+use plimsoll_cluster::projection::bookmarks::{Foreign, Unusable};
+use plimsoll_store::projection::Bookmark;
+use plimsoll_wire::problem::Kind;
+use tokio::time::{Instant, sleep_until};
+
+use crate::app::{App, stopped};
+use crate::http::access::Caller;
+use crate::http::error::ApiError;
+use crate::http::extract::{Wait, parameters, preferred_wait};
+use crate::http::response::PREFERENCE_APPLIED;
+
+parameters! {
+    pub(super) struct AtLeast in Query {
+        /// The `id` of an event of the change feed, from any member. The response has all that this member had then. If that is not here
+        /// yet, the node waits as long as `Prefer: wait=N` allows, and then responds with 504.
+        #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
+        position: Option<Bookmark> = str::parse::<Bookmark>,
+    }
+}
+
+/// Which node has given a position.
+pub(super) enum Origin<'a> {
+    Here,
+    Member(&'a Cluster, Foreign<'a>),
+}
+
+impl<'a> Origin<'a> {
+    pub(super) fn of(app: &'a App, bookmark: &'a Bookmark) -> Result<Self, ApiError> {
+        match &app.cluster {
+            _ if app.projections.knows(bookmark.end()) => Ok(Self::Here),
+            _ if bookmark.position.node == app.projections.identity().node => Err(gone(Unusable::Restored)),
+            Some(cluster) => Ok(Self::Member(cluster, cluster.foreign(bookmark).map_err(gone)?)),
+            None => Err(gone(Unusable::NoMember)),
+        }
+    }
+}
+
+pub(super) fn gone(why: Unusable) -> ApiError {
+    ApiError::new(Kind::PositionGone, format!("{why}: follow from now on, and then read the list"))
+}
+
+impl AtLeast {
+    /// Answers with `read` once this node has reached the position, if the request has one.
+    pub(super) async fn then(
+        &self,
+        app: &App,
+        (caller, headers): (&Caller, &HeaderMap),
+        read: impl Future<Output = Result<Response, ApiError>>,
+    ) -> Result<Response, ApiError> {
+        let wait = self.position.as_ref().and_then(|_| preferred_wait(headers));
+        let deadline = wait.map(Wait::deadline);
+        let response = match self.reach(app, caller, deadline).await {
+            Ok(()) => read.await,
+            Err(error) => Err(error),
+        };
+        Ok((wait.map(|wait| [(PREFERENCE_APPLIED, wait.applied())]), response).into_response())
+    }
+
+    /// Waits for the position until the deadline. Without a deadline it only looks.
+    pub(super) async fn reach(&self, app: &App, caller: &Caller, deadline: Option<Instant>) -> Result<(), ApiError> {
+        let Some(bookmark) = &self.position else { return Ok(()) };
+        let Origin::Member(cluster, foreign) = Origin::of(app, bookmark)? else { return Ok(()) };
+        if cluster.has_reached(foreign) {
+            return Ok(());
+        }
+        let behind = || {
+            let detail =
+                format!("this node may lack changes that node {} had at that position", bookmark.position.node);
+            ApiError::new(Kind::NotYetReplicated, detail)
+        };
+        let deadline = deadline.ok_or_else(behind)?;
+        let _permit = app.requests.limits.waits.acquire_as(caller)?;
+        let _counted = app.metrics.waiter();
+        let mut stopping = app.stopping.clone();
+        tokio::select! {
+            biased;
+            () = stopped(&mut stopping) => Err(ApiError::stopping()),
+            () = cluster.reach(foreign) => Ok(()),
+            () = sleep_until(deadline) => Err(behind()),
+        }
+    }
+}

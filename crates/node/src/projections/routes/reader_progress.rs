@@ -1,0 +1,91 @@
+//! How far the reader of one event stream is: in this node's feed, and in terms that other members understand.
+//!
+//! A reader's closed time may grow only once the stream has carried the facts that it covers. So the node takes its own closed time
+//! together with the end of its feed, and the reader inherits it when the stream has reached that end.
+
+use std::time::Duration;
+
+use plimsoll_cluster::cluster::Cluster;
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Portable, Position};
+use plimsoll_wire::problem::Kind;
+
+use super::position::{Origin, gone};
+use crate::app::App;
+use crate::http::error::ApiError;
+
+pub(super) struct ReaderProgress {
+    /// The position up to which the feed was read.
+    pub(super) position: Position,
+    /// What the reader has seen. `None` where positions are valid only at this node.
+    seen: Option<ClosedTime>,
+    /// What it has seen once the feed is read up to a sequence.
+    next: (Option<ClosedTime>, u64),
+    /// What it had seen when it came from another member. These facts are passed over, up to the end that the feed had then.
+    pub(super) seen_elsewhere: Option<ClosedTime>,
+}
+
+impl ReaderProgress {
+    /// Begins after a bookmark, or else now.
+    pub(super) fn begin(app: &App, bookmark: Option<&Bookmark>) -> Result<Self, ApiError> {
+        let next = closed_time_and_end(app);
+        let Some(bookmark) = bookmark else {
+            let position = Position { sequence: next.1, ..app.projections.position() };
+            return Ok(Self { position, seen: next.0.clone(), next, seen_elsewhere: None });
+        };
+        let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
+            Origin::Here => (bookmark.position, None),
+            // The stream would tell the whole store as it arrives.
+            Origin::Member(cluster, _) if !cluster.is_ready() && next.0.as_ref().is_none_or(ClosedTime::is_unknown) => {
+                let detail = "the node is still fetching the data of the other members";
+                return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
+            }
+            Origin::Member(cluster, foreign) => {
+                let seen = foreign.seen().map_err(gone)?;
+                (cluster.first_unseen(seen)?, Some(seen.clone()))
+            }
+        };
+        // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
+        let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
+        let seen = next.0.as_ref().map(|own| own.common(&brought));
+        Ok(Self { position, seen, next, seen_elsewhere })
+    }
+
+    /// Moves past a page, after its events are written.
+    pub(super) fn advance(&mut self, app: &App, page: &Changes) {
+        self.position = page.next;
+        if page.has_gap {
+            self.next.1 = app.projections.position().sequence;
+        }
+        if self.inherit() {
+            self.next = closed_time_and_end(app);
+            self.inherit();
+        }
+    }
+
+    fn inherit(&mut self) -> bool {
+        let is_reached = self.position.sequence >= self.next.1;
+        if is_reached {
+            (self.seen, self.seen_elsewhere) = (self.next.0.clone(), None);
+        }
+        is_reached
+    }
+
+    /// Whether other members would pass over the facts stamped up to a time. `None` where they take no position of this node.
+    pub(super) fn has_closed(&self, time: UnixNanos) -> Option<bool> {
+        self.seen.as_ref().map(|seen| !seen.is_unknown() && seen.time >= time)
+    }
+
+    /// The id of an event at a position, whose data was read before this call.
+    pub(super) fn bookmark(&self, app: &App, position: Position) -> Bookmark {
+        let end = app.projections.progress();
+        let portable = self.seen.clone().map(|seen| Portable { seen, end: end.durable, latest: end.latest });
+        Bookmark { position, portable }
+    }
+}
+
+/// In this order, so that the feed has all that the closed time covers.
+fn closed_time_and_end(app: &App) -> (Option<ClosedTime>, u64) {
+    let closed = app.cluster.as_ref().and_then(Cluster::closed_time);
+    (closed, app.projections.position().sequence)
+}

@@ -1,0 +1,55 @@
+//! The feed of facts that come from peers.
+
+use plimsoll_domain::projection::{Body, Fact};
+use plimsoll_domain::timestamp::Timestamp;
+use plimsoll_wire::record::v1::StoredFact;
+
+use super::*;
+use crate::projection::ClosedTime;
+
+/// Merges a transition as anti-entropy does, stamped by a node at a time.
+async fn absorb(store: &Fixture, draft: Draft, node: u64, time: u64) {
+    let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) };
+    let fact = Fact::new(Body::Transition(Submission::parse(draft).unwrap().transition), stamp);
+    let outcomes = store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap();
+    assert!(outcomes[0].is_ok(), "{outcomes:?}");
+}
+
+fn names(changes: &Changes) -> Vec<&str> {
+    changes.artifacts.iter().map(|change| change.artifact.as_str()).collect()
+}
+
+#[tokio::test]
+async fn a_reader_from_another_node_gets_what_its_closed_time_does_not_cover() {
+    let store = Fixture::memory();
+    let start = store.projections.position();
+    for (id, node, time) in [("later", 1, 11), ("seen", 1, 10), ("of-a-newcomer", 3, 5), ("seen-too", 2, 9)] {
+        absorb(&store, draft(id, id, "x"), node, time).await;
+    }
+    let seen = ClosedTime::new(UnixNanos::new(10), [1, 2].map(NodeId::new));
+    let interest = Interest { tenant: &store.tenant, prefix: "", seen: Some(&seen) };
+    assert_eq!(names(&store.projections.changes(interest, start).await.unwrap()), ["later", "of-a-newcomer"]);
+}
+
+#[tokio::test]
+async fn an_artifact_that_loses_its_transition_to_another_is_in_the_feed() {
+    let store = Fixture::memory();
+    absorb(&store, draft("loser", "t-1", "x"), 1, 20).await;
+    let before = store.projections.position();
+    absorb(&store, draft("winner", "t-1", "x"), 2, 10).await;
+    let changes = store.changes(before).await;
+    assert_eq!((names(&changes), &changes.artifacts[0].status), (vec!["loser", "winner"], &None));
+    assert_eq!(store.changes(changes.artifacts[0].position).await, changes, "a reader may stop between the two");
+}
+
+#[tokio::test]
+async fn a_callback_that_arrives_before_its_transition_is_no_retirement() {
+    let store = Fixture::memory();
+    let start = store.projections.position();
+    let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
+    let produced_refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }];
+    absorb(&store, Draft { status: None, produced_refs, ..draft("spec", "t-2", "x") }, 1, 20).await;
+    assert_eq!(names(&store.changes(start).await), [""; 0]);
+    let entry = store.projections.version(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
+    assert_eq!(entry.retired_version(), None);
+}
