@@ -100,8 +100,12 @@ pub(crate) async fn ask(
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         DataCommand::History(arguments) => read::history(client, arguments, printer).await,
         DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
-        DataCommand::List { status, pages } => read::list(client, status.as_deref(), pages, printer).await,
-        DataCommand::Watch { from } => watch::watch(client, from.clone(), printer).await,
+        DataCommand::List { prefix, status, pages } => {
+            read::list(client, prefix.as_deref().unwrap_or_default(), status.as_deref(), pages, printer).await
+        }
+        DataCommand::Watch { prefix, from } => {
+            watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
+        }
         DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, global.token(), printer).await,
         DataCommand::Delete { artifact_id, if_match } => {
             post::delete(client, artifact_id, if_match.as_deref(), printer).await

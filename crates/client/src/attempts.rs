@@ -34,6 +34,8 @@ pub(crate) struct Attempts {
     is_pinned: bool,
     /// Replaces the client's retry policy.
     pub(crate) policy: Option<RetryPolicy>,
+    /// Whether a node that is behind is a reason to try again.
+    pub(crate) awaits_position: bool,
 }
 
 impl Attempts {
@@ -46,6 +48,7 @@ impl Attempts {
             attempt_order,
             is_pinned: false,
             policy: None,
+            awaits_position: false,
         }
     }
 
@@ -108,7 +111,7 @@ impl Attempts {
             Repeat::IdempotentHere => Some(Reach::Here),
             Repeat::IfNotApplied => (self.outcome == Outcome::NotApplied).then_some(Reach::Anywhere),
         };
-        match may_go.filter(|_| !is_final(cause))? {
+        match may_go.filter(|_| !(is_final(cause) && !self.awaits_position))? {
             reach if cause.is_transient() => Some(if self.is_pinned { Reach::Here } else { reach }),
             Reach::Anywhere if cause.may_pass_elsewhere() && !self.is_pinned => Some(Reach::Elsewhere),
             _ => None,

@@ -25,6 +25,8 @@ use crate::transport::{empty_body, read_body, read_refusal, whole_body};
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
+    /// The position of the change feed that reads of projections wait for.
+    position: Option<Arc<str>>,
 }
 
 pub(crate) struct Shared {
@@ -50,6 +52,10 @@ pub(crate) struct Call {
     pub(crate) body: Bytes,
     /// How long the node is asked to wait, over all attempts.
     pub(crate) wait: Duration,
+    /// The least time that each attempt asks for, however long those before it took.
+    pub(crate) wait_of_each_attempt: Duration,
+    /// Whether it is retried after `not-yet-replicated`: some node has the position that it waits for.
+    pub(crate) awaits_position: bool,
     /// How long the node may take for it without being asked to wait, on top of the timeout.
     pub(crate) takes: Duration,
     /// Shortens the client's timeout.
@@ -77,6 +83,8 @@ impl Call {
             headers: HeaderMap::new(),
             body: Bytes::new(),
             wait: Duration::ZERO,
+            wait_of_each_attempt: Duration::ZERO,
+            awaits_position: false,
             takes: Duration::ZERO,
             timeout_max: Duration::MAX,
             retry: None,
@@ -111,7 +119,16 @@ impl Client {
         read_your_writes: Option<Duration>,
     ) -> Self {
         let recent_writes = Mutex::default();
-        Self { shared: Arc::new(Shared { pool, timeout, retry, jitter, read_your_writes, recent_writes }) }
+        let shared = Arc::new(Shared { pool, timeout, retry, jitter, read_your_writes, recent_writes });
+        Self { shared, position: None }
+    }
+
+    pub(crate) fn with_position(&self, position: Option<Arc<str>>) -> Self {
+        Self { shared: Arc::clone(&self.shared), position }
+    }
+
+    pub(crate) fn position(&self) -> Option<&str> {
+        self.position.as_deref()
     }
 
     /// A client of those endpoints whose URLs `keep` keeps, with the same settings and connections. It has a memory of
@@ -120,7 +137,8 @@ impl Client {
     pub fn narrowed(&self, keep: impl Fn(&str) -> bool) -> Option<Self> {
         let Shared { pool, timeout, retry, jitter, read_your_writes, .. } = self.shared();
         let pool = pool.narrowed(*timeout, keep)?;
-        Some(Self::new(pool, *timeout, *retry, SplitMix64::new(jitter.draw()), *read_your_writes))
+        let narrowed = Self::new(pool, *timeout, *retry, SplitMix64::new(jitter.draw()), *read_your_writes);
+        Some(narrowed.with_position(self.position.clone()))
     }
 
     /// The URLs of its endpoints, as they were given.
@@ -164,6 +182,7 @@ impl Client {
             None => (shared.pool.pick().await, Attempts::begin()),
         };
         attempts.policy = call.retry;
+        attempts.awaits_position = call.awaits_position;
         loop {
             let failure = match self.attempt(at, call, &attempts).await {
                 Ok(answer) => {
@@ -192,7 +211,7 @@ impl Client {
         if let Some(demand) = &call.demand {
             self.exchange(at, demand, left(demand.wait)).await?;
         }
-        self.exchange(at, call, left(call.wait)).await
+        self.exchange(at, call, left(call.wait).max(call.wait_of_each_attempt)).await
     }
 
     /// One attempt. A long poll is repeated if `wait` is longer than a node grants at once.

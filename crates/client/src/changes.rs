@@ -6,11 +6,15 @@
 //! between are missing. And if the node no longer knows the position (`position-gone`), the follower ends, because only
 //! its owner can decide how to catch up.
 //!
-//! A position is valid for one node, so a follower reconnects to the node that it followed, and does not return to a
-//! nearer one. If that node stays unreachable for as long as the retry policy lasts, and there are others, the follower
-//! switches to the first one that responds, from its present state on. This is a third gap, and the owner has to close
-//! it: [`Cause::FeedMoved`] reports it when the new node is followed, so that reading the list then, and continuing,
-//! misses nothing. A position that the owner brings is offered to each endpoint until its node is found.
+//! A [portable](is_portable) position is valid at every member, so the follower goes on at whichever responds first.
+//! That member may repeat changes, or be behind; the follower leaves out versions that are older than one which it has
+//! handed out lately.
+//!
+//! Any other position is valid for one node, so the follower reconnects to the node that it followed. If that node stays
+//! unreachable for as long as the retry policy lasts, and there are others, the follower switches to the first one that
+//! responds, from its present state on. This is a third gap, and the owner has to close it: [`Cause::FeedMoved`] reports
+//! it when the new node is followed, so that reading the list then, and continuing, misses nothing. A position that the
+//! owner brings is offered to each endpoint until one takes it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,15 +30,18 @@ use tokio::time::Instant;
 use crate::attempt_order::{Next, Reach};
 use crate::attempts::{Attempts, Repeat};
 use crate::call::Client;
+use crate::endpoint::push_query;
 use crate::endpoint_choice::{EndpointIndex, EndpointSet};
 use crate::error::{Cause, Error, Failure, Outcome, TransportError};
+use crate::positions::is_portable;
 use crate::sse::{self, Event, Parser};
 use crate::transport::{empty_body, header_value, read_refusal};
+use crate::versions::RecentVersions;
 
 /// A change, with its position in the feed of the node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeEvent {
-    /// The position for [`Client::changes`], to resume after this change on the same node.
+    /// The position for [`Client::changes`], to resume after this change, and for [`Client::at_least`].
     pub position: String,
     /// The change.
     pub change: Change,
@@ -51,15 +58,36 @@ impl Client {
     /// sends its position: see [`Changes::position`].
     #[must_use]
     pub fn changes(&self, position: Option<String>) -> Changes {
-        let feed = FeedPosition { position, ..FeedPosition::default() };
-        Changes { client: self.clone(), feed, stream: None, held: None, outage: None, resume: None }
+        self.changes_with_prefix("", position)
+    }
+
+    /// Like [`Client::changes`], with only the artifacts whose ids begin with `prefix`. Resume with the same prefix: a position passes
+    /// the changes of other artifacts, too.
+    #[must_use]
+    pub fn changes_with_prefix(&self, prefix: &str, position: Option<String>) -> Changes {
+        let mut path = "/projections/changes".to_owned();
+        if !prefix.is_empty() {
+            push_query(&mut path, "prefix", prefix);
+        }
+        Changes {
+            client: self.clone(),
+            path,
+            feed: FeedPosition { position, ..FeedPosition::default() },
+            versions: RecentVersions::default(),
+            stream: None,
+            held: None,
+            outage: None,
+            resume: None,
+        }
     }
 }
 
 /// A follower of the change feed.
 pub struct Changes {
     client: Client,
+    path: String,
     feed: FeedPosition,
+    versions: RecentVersions,
     stream: Option<Stream>,
     /// A change that was read, but comes after the news that the feed has moved.
     held: Option<ChangeEvent>,
@@ -80,7 +108,7 @@ struct Stream {
 #[derive(Debug, Default)]
 struct FeedPosition {
     position: Option<String>,
-    /// The endpoint that gave it, or took it.
+    /// The endpoint that gave it, or took it. A portable position has none between two connections.
     owner: Option<EndpointIndex>,
     /// Those that said it is not theirs.
     strangers: EndpointSet,
@@ -115,14 +143,23 @@ impl Changes {
         self.feed.position.as_deref()
     }
 
-    /// The URL of the node that is followed; `None` before the first connection.
+    /// The URL of the node that is followed; `None` before the first connection, and while another member is sought.
     #[must_use]
     pub fn url(&self) -> Option<&str> {
         self.feed.owner.map(|owner| self.client.shared().pool.url(owner).as_ref())
     }
 
-    /// Waits until a node has sent a position. If you read the list after that, and then follow the changes, you miss
-    /// nothing. Cancelling loses nothing.
+    /// A client whose reads have at least what the followed node had at [`Changes::position`]. What they lack comes as a change.
+    #[must_use]
+    pub fn reader(&self) -> Client {
+        match self.position() {
+            Some(position) if is_portable(position) => self.client.at_least(position),
+            _ => self.client.narrowed(|url| Some(url) == self.url()).unwrap_or_else(|| self.client.clone()),
+        }
+    }
+
+    /// Waits until a node has sent a position. If you read the list after that with [`Changes::reader`], and then follow
+    /// the changes, you miss nothing. Cancelling loses nothing.
     ///
     /// # Errors
     /// As of [`Changes::next`].
@@ -156,7 +193,7 @@ impl Changes {
         match self.advance().await {
             Ok(Some(News::Change(event))) => {
                 self.outage = None;
-                self.held = Some(event);
+                self.held = Some(event).filter(|event| self.versions.note(&event.change));
                 Ok(())
             }
             Ok(Some(News::Moved(cause))) => {
@@ -234,6 +271,7 @@ impl Changes {
                 if moved.is_none() {
                     return Ok(event.map(News::Change));
                 }
+                self.versions = RecentVersions::default();
                 self.held = event;
                 Ok(moved.map(News::Moved))
             }
@@ -258,7 +296,7 @@ impl Changes {
                 headers.insert("last-event-id", header_value("the position", position)?);
             }
             let transport = self.client.shared().pool.transport(at);
-            let answer = transport.send(Method::GET, "/projections/changes", headers, empty_body()).await?;
+            let answer = transport.send(Method::GET, &self.path, headers, empty_body()).await?;
             if answer.status() != StatusCode::OK {
                 return Err(read_refusal(answer).await);
             }
@@ -278,6 +316,9 @@ impl Changes {
             self.outage = None;
         }
         self.resume = None;
+        if self.position().is_some_and(is_portable) {
+            self.feed.owner = None;
+        }
         let reach = self.reach_after(at, &failure.cause);
         let shared = self.client.shared();
         let outage = self.outage.get_or_insert_with(Attempts::begin);

@@ -17,17 +17,19 @@ pub struct Error {
     outcome: Outcome,
     attempts: u32,
     retry_after: Option<Duration>,
+    retired_version: Option<Box<str>>,
     url: Option<Arc<str>>,
 }
 
 impl Error {
     pub(crate) fn new(failure: Failure, outcome: Outcome, attempts: u32) -> Self {
-        Self { cause: failure.cause, outcome, attempts, retry_after: failure.retry_after, url: None }
+        let Failure { cause, retry_after, retired_version } = failure;
+        Self { cause, outcome, attempts, retry_after, retired_version, url: None }
     }
 
     /// A request that was never sent.
     pub(crate) fn unsent(cause: Cause) -> Self {
-        Self { cause, outcome: Outcome::NotApplied, attempts: 0, retry_after: None, url: None }
+        Self::new(cause.into(), Outcome::NotApplied, 0)
     }
 
     /// The same error, of the endpoint with this URL.
@@ -68,6 +70,13 @@ impl Error {
     #[must_use]
     pub const fn retry_after(&self) -> Option<Duration> {
         self.retry_after
+    }
+
+    /// With `not-projected`: the version of the artifact, if it is retired. `None` if it has not reached the node, or never existed.
+    /// Earlier releases do not tell the two apart.
+    #[must_use]
+    pub fn retired_version(&self) -> Option<&str> {
+        self.retired_version.as_deref()
     }
 
     /// The problem that the node returned, if it did.
@@ -247,11 +256,12 @@ fn problem_outcome(problem: &Problem) -> Outcome {
 pub(crate) struct Failure {
     pub(crate) cause: Cause,
     pub(crate) retry_after: Option<Duration>,
+    pub(crate) retired_version: Option<Box<str>>,
 }
 
 impl From<Cause> for Failure {
     fn from(cause: Cause) -> Self {
-        Self { cause, retry_after: None }
+        Self { cause, retry_after: None, retired_version: None }
     }
 }
 

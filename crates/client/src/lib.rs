@@ -16,8 +16,9 @@
 //! another node only if it was certainly not applied.
 //!
 //! Another node may not have the latest changes yet. A client can [read its own writes](Builder::read_your_writes) on
-//! every node; apart from that, a read can return an older state than the one before. Positions of the change feed are
-//! valid for one node, so a follower stays with its node: see [`Changes`].
+//! every node; apart from that, a read can return an older state than the one before: [`is_older`] tells. A follower of
+//! the change feed misses nothing when it changes nodes, also behind one URL, and [`Client::at_least`] reads what an
+//! event has told.
 //!
 //! Requests about the cluster go to the node that the client uses at the moment: see [`Client::cluster`].
 //!
@@ -59,6 +60,7 @@ mod error;
 mod events;
 mod lines;
 mod packages;
+mod positions;
 mod post;
 mod projections;
 mod recent_writes;
@@ -71,6 +73,7 @@ mod transport;
 mod unique_id;
 mod uploads;
 mod validation;
+mod versions;
 mod whereabouts;
 
 pub use backup::BackupPage;
@@ -98,10 +101,12 @@ pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
 pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName, markdown_text};
 pub use plimsoll_wire as wire;
+pub use positions::is_portable;
 pub use post::{PostOptions, Posted, Precondition};
 pub use projections::{CursorQuery, CursorState, PageQuery};
 pub use recent_writes::Written;
 pub use retry::{Retry, RetryPolicy};
 pub use uploads::LargeFile;
 pub use validation::draw_lease_secret;
+pub use versions::is_older;
 pub use whereabouts::CompareQuery;

@@ -82,7 +82,7 @@ impl Client {
             let value = header_value("the token", &format!("\"{token}\"")).map_err(Error::unsent)?;
             call.headers.insert(IF_NONE_MATCH, value);
         }
-        let answer = self.call(&call).await?;
+        let answer = self.call(&self.positioned(call)).await?;
         match answer.status {
             StatusCode::NOT_MODIFIED => Ok(CursorState::Unchanged),
             _ => decode(&answer, Repeat::Read).map(CursorState::Current),
@@ -97,7 +97,7 @@ impl Client {
     pub async fn projection(&self, artifact_id: &str) -> Result<Projection, Error> {
         let path = projection_path(artifact_id).map_err(Error::unsent)?;
         let call = Call { demand: self.demand(artifact_id)?.map(Box::new), ..Call::get(path) };
-        self.call_json(&call).await
+        self.call_json(&self.positioned(call)).await
     }
 
     /// A page of an artifact's transitions, the one that happened last first.
@@ -107,7 +107,7 @@ impl Client {
     pub async fn history(&self, artifact_id: &str, query: &PageQuery) -> Result<HistoryPage, Error> {
         let mut path = "/transitions".to_owned();
         query.push_to(&mut path);
-        self.about(artifact_id, &path).await
+        self.call_json(&self.positioned(self.about(artifact_id, &path)?)).await
     }
 
     /// Like [`Client::history`], also for a retired artifact: the page then has its `retirement`, and the transitions that
@@ -133,7 +133,7 @@ impl Client {
         path.push_str("/transitions");
         push_query(&mut path, switch, "true");
         query.push_to(&mut path);
-        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
+        self.call_json(&self.positioned(Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) })).await
     }
 
     /// A page of the latest retirement of each artifact, by id. `since`, in RFC 3339, leaves out earlier retirements, and `author` those
@@ -163,7 +163,7 @@ impl Client {
     /// # Errors
     /// As of [`Client::projection`].
     pub async fn explanation(&self, artifact_id: &str) -> Result<Explanation, Error> {
-        self.about(artifact_id, "/explanation").await
+        self.call_json(&self.about(artifact_id, "/explanation")?).await
     }
 
     /// Lists the conflicts of an artifact: writes that two nodes accepted independently, and of which only one can
@@ -172,15 +172,14 @@ impl Client {
     /// # Errors
     /// As of [`Client::projection`].
     pub async fn conflicts(&self, artifact_id: &str) -> Result<Conflicts, Error> {
-        self.about(artifact_id, "/conflicts").await
+        self.call_json(&self.about(artifact_id, "/conflicts")?).await
     }
 
-    async fn about<Body: serde::de::DeserializeOwned>(&self, artifact_id: &str, what: &str) -> Result<Body, Error> {
+    fn about(&self, artifact_id: &str, what: &str) -> Result<Call, Error> {
         let mut path = projection_path(artifact_id).map_err(Error::unsent)?;
         path.push_str(what);
         let demand = self.demand(artifact_id)?.map(Box::new);
-        let call = Call { answer_bytes_max: PAGE_BYTES_MAX, demand, ..Call::get(path) };
-        self.call_json(&call).await
+        Ok(Call { answer_bytes_max: PAGE_BYTES_MAX, demand, ..Call::get(path) })
     }
 
     /// Asks for the cursor of an artifact that contains the client's own last write, where it reads its writes and
@@ -196,13 +195,29 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn list(&self, status: Option<&str>, query: &PageQuery) -> Result<ProjectionPage, Error> {
+        self.list_with_prefix("", status, query).await
+    }
+
+    /// Like [`Client::list`], with only the artifacts whose ids begin with `prefix`. It costs what it returns.
+    ///
+    /// # Errors
+    /// The request was rejected, as a prefix is by earlier releases, or the retries are exhausted.
+    pub async fn list_with_prefix(
+        &self,
+        prefix: &str,
+        status: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<ProjectionPage, Error> {
         let mut path = "/projections".to_owned();
+        if !prefix.is_empty() {
+            push_query(&mut path, "prefix", prefix);
+        }
         if let Some(status) = status {
             push_query(&mut path, "status", status);
         }
         query.push_to(&mut path);
         let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
-        self.call_json(&call).await
+        self.call_json(&self.positioned(call)).await
     }
 
     /// Reads the versions of up to 1,000 artifacts.
@@ -210,7 +225,8 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn cursors(&self, artifact_ids: Vec<String>) -> Result<CursorsAnswer, Error> {
-        self.call_json(&Call::post_json("/projections/cursors", &CursorsRequest { artifact_ids }, Repeat::Read)).await
+        let call = Call::post_json("/projections/cursors", &CursorsRequest { artifact_ids }, Repeat::Read);
+        self.call_json(&self.positioned(call)).await
     }
 
     /// Retires an artifact; with `if_match`, only if it still has this version on the node.

@@ -15,7 +15,7 @@ use http_body_util::{BodyExt, Empty, Full, LengthLimitError, Limited, StreamBody
 use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use plimsoll_wire::problem::Problem;
+use plimsoll_wire::problem::{Problem, ProblemDocument};
 
 use crate::connect::Connector;
 use crate::endpoint::Endpoint;
@@ -143,16 +143,20 @@ pub(crate) async fn read_refusal(answer: Response<Incoming>) -> Failure {
     let status = answer.status();
     let retry_after = retry_after(answer.headers());
     let unexpected = |what| Cause::UnexpectedAnswer { status, what };
+    let mut retired_version = None;
     let cause = match read_body(answer.into_body(), PROBLEM_BYTES_MAX).await {
         Ok(_) if !(status.is_client_error() || status.is_server_error()) => unexpected("neither success nor problem"),
-        Ok(bytes) => match serde_json::from_slice::<Problem>(&bytes) {
-            Ok(problem) => Cause::Problem(Box::new(Problem { status: status.as_u16(), ..problem })),
+        Ok(bytes) => match serde_json::from_slice::<ProblemDocument>(&bytes) {
+            Ok(document) => {
+                retired_version = document.retired_version.map(Into::into);
+                Cause::Problem(Box::new(Problem { status: status.as_u16(), ..document.problem }))
+            }
             Err(_) => unexpected("not a problem document"),
         },
         // The status stands although its explanation is lost.
         Err(_) => unexpected("the problem document cannot be read"),
     };
-    Failure { cause, retry_after }
+    Failure { cause, retry_after, retired_version }
 }
 
 /// `Retry-After` in seconds. Its other form, a date, is ignored: it would need a wall clock that agrees with the node's.

@@ -174,8 +174,12 @@ Example:
     #[command(after_help = "\
 Examples:
   $ plimsoll list --status in_review
+  $ plimsoll list --prefix docs/decisions/
   $ plimsoll --output json list --all | jq -r .artifact_id")]
     List {
+        /// Only artifacts whose id begins with this text, such as `docs/decisions/`.
+        #[arg(long, value_name = "TEXT")]
+        prefix: Option<String>,
         /// Only artifacts with this status.
         #[arg(long)]
         status: Option<String>,
@@ -185,14 +189,18 @@ Examples:
     },
     /// Follow changes as they happen
     ///
-    /// Each change is one line: its position, the artifact, and its version, or "retired". After a lost connection the command
-    /// reconnects and continues at the same position. If it has to switch to another node, a line reports that: changes in between are
-    /// missing, so read the list again.
+    /// Each change is one line: its position, the artifact, and its version and status, or "retired". After a lost connection the command
+    /// goes on at any member and misses nothing; a change may then come twice. In a cluster with a member of an earlier release, a line
+    /// reports a switch to another node: changes in between are missing, so read the list again.
     #[command(after_help = "\
-Example:
+Examples:
+  $ plimsoll watch --prefix docs/decisions/
   $ plimsoll --output json watch | jq -r .artifact_id")]
     Watch {
-        /// Start after this position, which an earlier `watch` of the same node printed.
+        /// Only artifacts whose id begins with this text, such as `docs/decisions/`.
+        #[arg(long, value_name = "TEXT")]
+        prefix: Option<String>,
+        /// Start after this position, which an earlier `watch` with the same prefix printed, at any member.
         #[arg(long, value_name = "POSITION")]
         from: Option<String>,
     },

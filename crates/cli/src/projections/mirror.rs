@@ -1,6 +1,6 @@
 //! `plimsoll mirror`: keeps the projections of a store in a SQLite file.
 //!
-//! The change feed tells which artifacts have changed. Each is read whole then, from the node that is followed, and replaces its rows in
+//! The change feed tells which artifacts have changed. Each is read whole then, at the position of its event, and replaces its rows in
 //! one transaction: so no reader sees half of a transition. Where changes were missed, the listing is compared with the file.
 
 mod database;
@@ -15,11 +15,11 @@ use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use plimsoll_client::wire::http::v1::ProjectionSummary;
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, Changes, Client, Error, PageQuery};
+use plimsoll_client::{Cause, ChangeEvent, Changes, Client, Error, PageQuery, is_portable};
 use serde_json::json;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use self::database::{Database, Found};
+use self::database::{Database, Found, State};
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
 
@@ -31,6 +31,13 @@ const READS_AT_ONCE: usize = 16;
 
 /// How long changes are gathered, to be written together.
 const GATHERED_FOR: Duration = Duration::from_millis(50);
+
+/// How long after the last change the position is saved once more. By then, another member would not repeat that change.
+const SETTLED_AFTER: Duration = Duration::from_secs(5);
+
+/// How long reads may bring nothing before the feed is followed anew. Its node may have died with changes that no other has. A node that is
+/// behind waits 5 s for them, so this allows for one retry.
+const PATIENCE: Duration = Duration::from_secs(8);
 
 /// How long it is until the next try, after what may pass by itself.
 const TROUBLE_PAUSE: Duration = Duration::from_secs(1);
@@ -69,7 +76,9 @@ pub(crate) async fn mirror(
     if arguments.once {
         // What this node lacks may be in the file: who follows next compares again.
         mirror.database.set_position(None)?;
-        let changed = mirror.compare(client).await?;
+        let mut changes = client.changes(None);
+        changes.begin().await.map_err(Failure::request("list the artifacts"))?;
+        let changed = mirror.compare(&Source::of(&changes)).await?;
         return print_changed(changed, printer);
     }
     loop {
@@ -101,8 +110,11 @@ fn print_changed(changed: usize, printer: &mut Printer) -> Result<(), Failure> {
 
 /// Whether changes were missed.
 fn has_gap(error: &Error) -> bool {
-    let is_gone = error.problem().is_some_and(|problem| problem.known_kind() == Some(Kind::PositionGone));
-    is_gone || matches!(error.cause(), Cause::FeedMoved { .. })
+    // A node that was rolled back to an earlier release cannot read a portable position.
+    let is_unreadable = error.problem().is_some_and(|problem| {
+        problem.known_kind() == Some(Kind::BadRequest) && problem.field.as_deref() == Some("last-event-id")
+    });
+    is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
 }
 
 struct Mirror {
@@ -122,42 +134,44 @@ impl Mirror {
             self.has_gap = false;
         }
         let position = self.database.position()?;
-        let is_whole = position.is_some();
+        let mut needs_comparing = position.is_none();
+        let mut was_portable = position.as_deref().is_some_and(is_portable);
         let mut changes = client.changes(position);
         changes.begin().await.map_err(failed())?;
         if std::mem::take(&mut self.is_troubled) {
             printer.remark("plimsoll: the file is being updated again");
         }
-        // The feed goes to another node only by an error.
-        let node = node_of(client, &changes);
-        if !is_whole {
-            let position = changes.position().map(str::to_owned);
-            let changed = self.compare(&node).await?;
-            self.database.set_position(position.as_deref())?;
-            print_changed(changed, printer)?;
-        }
+        let mut artifacts = BTreeSet::new();
         loop {
-            let first = changes.next().await.map_err(failed())?;
-            let (mut position, mut artifacts) = (first.position, BTreeSet::from([first.change.artifact_id]));
-            let written_at = Instant::now() + GATHERED_FOR;
-            while artifacts.len() < ARTIFACTS_AT_ONCE as usize
-                && let Ok(next) = timeout_at(written_at, changes.next()).await
-            {
-                let next = next.map_err(failed())?;
-                position = next.position;
-                artifacts.insert(next.change.artifact_id);
+            let (source, position) = (Source::of(&changes), changes.position().map(str::to_owned));
+            // Until positions were portable, a read behind a load balancer could miss what an event had told.
+            if needs_comparing || (source.is_portable && !was_portable) {
+                let changed = self.compare(&source).await?;
+                self.database.set_position(position.as_deref())?;
+                print_changed(changed, printer)?;
+            } else {
+                let found = source.read(artifacts).await?;
+                self.database.write(&found, position.as_deref())?;
             }
-            let found = read(&node, artifacts).await?;
-            self.database.write(&found, Some(&position))?;
+            (needs_comparing, was_portable) = (false, source.is_portable);
+            let first = if let Ok(first) = timeout(SETTLED_AFTER, changes.next()).await {
+                first
+            } else {
+                if changes.position().is_some_and(is_portable) == was_portable {
+                    self.database.set_position(changes.position())?;
+                }
+                changes.next().await
+            };
+            artifacts = gather(first.map_err(failed())?, &mut changes).await.map_err(failed())?;
         }
     }
 
     /// Compares the file with the listing, page by page: both are in the order of the artifacts' bytes. Returns how many have changed.
-    async fn compare(&mut self, node: &Client) -> Result<usize, Failure> {
+    async fn compare(&mut self, source: &Source) -> Result<usize, Failure> {
         let (mut changed, mut after) = (0, String::new());
         let mut query = PageQuery { limit: Some(ARTIFACTS_AT_ONCE), page: None };
         loop {
-            let page = node.list(None, &query).await.map_err(Failure::request("list the artifacts"))?;
+            let page = source.client.list(None, &query).await.map_err(Failure::request("list the artifacts"))?;
             let last = page.items.last().map(|last| last.artifact_id.clone());
             let up_to = page.next.as_ref().map(|_| last.as_deref().unwrap_or(&after));
             let mut known = self.database.tokens(&after, up_to)?;
@@ -168,7 +182,7 @@ impl Mirror {
                 page.items.into_iter().filter(is_new).map(|item| item.artifact_id).collect();
             let gone = known.into_iter().filter(|(_, token)| token.is_some()).map(|(artifact, _)| artifact);
             differing.extend(gone);
-            let found = read(node, differing).await?;
+            let found = source.read(differing).await?;
             changed += self.database.write(&found, None)?;
             if page.next.is_none() {
                 self.database.set_filled()?;
@@ -179,20 +193,49 @@ impl Mirror {
     }
 }
 
-/// A client of the node that is followed: another one may not know yet what this one has told.
-fn node_of(client: &Client, changes: &Changes) -> Client {
-    let followed = changes.url().and_then(|followed| client.narrowed(|url| url == followed));
-    followed.unwrap_or_else(|| client.clone())
+/// The artifacts of a change, and of those that follow it at once.
+async fn gather(first: ChangeEvent, changes: &mut Changes) -> Result<BTreeSet<String>, Error> {
+    let mut artifacts = BTreeSet::from([first.change.artifact_id]);
+    let written_at = Instant::now() + GATHERED_FOR;
+    while artifacts.len() < ARTIFACTS_AT_ONCE as usize
+        && let Ok(next) = timeout_at(written_at, changes.next()).await
+    {
+        artifacts.insert(next?.change.artifact_id);
+    }
+    Ok(artifacts)
 }
 
-/// Reads artifacts as they are now.
-async fn read(node: &Client, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
-    let reading = stream::iter(artifacts).map(|artifact| async move {
-        match node.projection(&artifact).await {
-            Ok(projection) => Ok((artifact, Some(projection))),
-            Err(error) if error.kind() == Some(Kind::NotProjected) => Ok((artifact, None)),
-            Err(error) => Err(Failure::request(format!("read {artifact:?}"))(error)),
+/// Where artifacts are read, so that they have all that the feed has told.
+struct Source {
+    client: Client,
+    /// Otherwise the node is alone, or may have an earlier release, whose 404 does not say why.
+    is_portable: bool,
+}
+
+impl Source {
+    fn of(changes: &Changes) -> Self {
+        Self { client: changes.reader(), is_portable: changes.position().is_some_and(is_portable) }
+    }
+
+    async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
+        let reading = stream::iter(artifacts).map(|artifact| async move {
+            let state = match self.client.projection(&artifact).await {
+                Ok(projection) => State::Projected(projection),
+                Err(error) if error.kind() == Some(Kind::NotProjected) => match error.retired_version() {
+                    None if self.is_portable => State::Unknown,
+                    version => State::Retired(version.map(str::to_owned)),
+                },
+                Err(error) => return Err(Failure::request(format!("read {artifact:?}"))(error)),
+            };
+            Ok((artifact, state))
+        });
+        let (mut reading, mut found) = (reading.buffer_unordered(READS_AT_ONCE), Vec::new());
+        let stalled =
+            |_| Failure::Passing { detail: "no node answers with the changes that the feed has told".to_owned() };
+        let patience = if self.is_portable { PATIENCE } else { Duration::MAX };
+        while let Some(next) = timeout(patience, reading.try_next()).await.map_err(stalled)?? {
+            found.push(next);
         }
-    });
-    reading.buffer_unordered(READS_AT_ONCE).try_collect().await
+        Ok(found)
+    }
 }

@@ -80,11 +80,14 @@ pub(crate) async fn history(
 
 pub(crate) async fn list(
     client: &Client,
+    prefix: &str,
     status: Option<&str>,
     pages: &PageArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let fetch = async |query: &_| client.list(status, query).await.map_err(Failure::request("list the artifacts"));
+    let fetch = async |query: &_| {
+        client.list_with_prefix(prefix, status, query).await.map_err(Failure::request("list the artifacts"))
+    };
     print_pages(pages, fetch, |page| (page.items, page.next), Layout::<_, 0>::Lines(summary_line), printer).await
 }
 

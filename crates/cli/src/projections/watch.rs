@@ -6,10 +6,14 @@ use serde_json::json;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
-/// Prints each change until it is stopped, or the feed is refused. That another node is followed is printed among the changes, for there is
-/// a gap at that place, and their reader must not miss it.
-pub(crate) async fn watch(client: &Client, from: Option<String>, printer: &mut Printer) -> Result<(), Failure> {
-    let mut changes = client.changes(from);
+/// Prints each change until it is stopped, or the feed is refused. A gap is printed among the changes, so that their reader cannot miss it.
+pub(crate) async fn watch(
+    client: &Client,
+    prefix: &str,
+    from: Option<String>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let mut changes = client.changes_with_prefix(prefix, from);
     loop {
         match changes.next().await {
             Ok(event) => {
@@ -18,10 +22,13 @@ pub(crate) async fn watch(client: &Client, from: Option<String>, printer: &mut P
                     "position": event.position,
                     "artifact_id": change.artifact_id,
                     "committed_version": change.committed_version,
+                    "status": change.status,
+                    "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {
                     let token = change.committed_version.as_deref().unwrap_or("retired");
-                    format!("{}  {}  {token}", event.position, change.artifact_id)
+                    let line = format!("{}  {}  {token}", event.position, change.artifact_id);
+                    change.status.iter().fold(line, |line, status| format!("{line}  {status}"))
                 })?;
                 // The reader of a pipe needs the change at once.
                 printer.flush()?;

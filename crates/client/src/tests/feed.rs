@@ -182,6 +182,53 @@ async fn the_feed_resumes_at_its_node_if_that_recovers_before_a_failover() {
     assert_eq!((resumed_from(&world.b), resumed_from(&world.c)), (vec![None], vec![None]));
 }
 
+/// A portable position of a node.
+fn portable(node: &str, sequence: u32) -> String {
+    format!("{node}-1-{sequence}-0-ff")
+}
+
+/// The event of a change of `spec`, with the second of its version and its digest.
+fn versioned(position: &str, field: &str, second: u8, digest: u8) -> String {
+    let version = format!("2026-04-22T18:04:0{second}.000000000+00:00/00c0ffee00c0ffee/{digest:016x}");
+    let data = serde_json::json!({"artifact_id": "spec", field: version});
+    format!("id: {position}\nevent: change\ndata: {data}\n\n")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_portable_position_goes_on_at_the_next_node_at_once_and_older_versions_are_left_out() {
+    let world = World::at_a(|builder| builder).await;
+    world.a.expect([Reply::broken_stream(EVENTS, &[&versioned(&portable("a", 1), "committed_version", 5, 9)])]);
+    let mut changes = world.client.changes_with_prefix("sp ec", None);
+    changes.next().await.unwrap();
+    let events = [
+        versioned(&portable("b", 1), "committed_version", 4, 9),
+        versioned(&portable("b", 2), "retired_version", 4, 9),
+        versioned(&portable("b", 3), "committed_version", 5, 1),
+        versioned(&portable("b", 4), "retired_version", 6, 1),
+        versioned(&portable("b", 5), "committed_version", 5, 9),
+        versioned(&portable("b", 6), "committed_version", 7, 1),
+    ];
+    world.b.expect([Reply::open_stream(EVENTS, &[&events.concat()])]);
+    for sequence in [3, 4, 6] {
+        assert_eq!(changes.next().await.unwrap().position, portable("b", sequence));
+    }
+    assert_eq!(resumed_from(&world.b), [Some(portable("a", 1))]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_at_a_position_waits_for_it_and_is_retried_at_a_node_that_may_have_it() {
+    let world = World::at_a(|builder| builder).await;
+    world.a.expect([Reply::problem(Kind::NotYetReplicated)]);
+    world.b.expect([Reply::problem(Kind::NotProjected)]);
+    let error = world.client.at_least(&portable("c", 1)).projection("spec").await.unwrap_err();
+    assert_eq!((error.kind(), error.retired_version()), (Some(Kind::NotProjected), None));
+    for node in [&world.a, &world.b] {
+        let request = node.finished().remove(0);
+        assert!(request.path.ends_with("spec?position=c-1-1-0-ff"), "{}", request.path);
+        assert_eq!(request.header("prefer"), Some("wait=5"));
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_position_is_offered_to_each_node_until_its_own_is_found() {
     let world = World::at_a(|builder| builder).await;

@@ -8,8 +8,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
+use plimsoll_client::{UnixNanos, is_older};
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, params};
 
 use super::migrations;
@@ -18,8 +18,9 @@ use crate::failure::Failure;
 /// How long another program may have the file for itself.
 const BUSY_MAX: Duration = Duration::from_secs(30);
 
-/// How far the file is. No other tool needs this table.
-const OWN_TABLE: &str = "CREATE TABLE IF NOT EXISTS plimsoll_mirror (name TEXT NOT NULL PRIMARY KEY, value TEXT)";
+/// How far the file is, and the versions of retired artifacts, whose rows have none. No other tool needs these tables.
+const OWN_TABLES: &str = "CREATE TABLE IF NOT EXISTS plimsoll_mirror (name TEXT NOT NULL PRIMARY KEY, value TEXT);
+    CREATE TABLE IF NOT EXISTS plimsoll_mirror_retired (artifact_id TEXT NOT NULL PRIMARY KEY, version TEXT NOT NULL)";
 
 const MIGRATIONS: &str = "migrations";
 const POSITION: &str = "position";
@@ -28,8 +29,16 @@ const READER: &str = "reader";
 /// Has a value from a migration until all rows have been read again: one with the current version may still lack the new column.
 const UNFILLED: &str = "unfilled";
 
-/// An artifact as it is now; `None` if it is retired.
-pub(super) type Found = (String, Option<Projection>);
+/// An artifact, and what a node has said of it.
+pub(super) type Found = (String, State);
+
+pub(super) enum State {
+    Projected(Projection),
+    /// With its version, if the node tells it.
+    Retired(Option<String>),
+    /// It has not reached that node, or belongs to another tenant.
+    Unknown,
+}
 
 /// The SQLite file of a mirror.
 pub(super) struct Database {
@@ -74,7 +83,8 @@ impl Database {
             }
             // No row of another tenant is newer than what this one may see.
             transaction.execute_batch(
-                "UPDATE artifact_projections SET committed_version = '' WHERE committed_version IS NOT NULL",
+                "UPDATE artifact_projections SET committed_version = '' WHERE committed_version IS NOT NULL;
+                 DELETE FROM plimsoll_mirror_retired",
             )?;
             note(transaction, POSITION, None)?;
             note(transaction, READER, Some(reader))
@@ -105,12 +115,8 @@ impl Database {
     pub(super) fn write(&mut self, found: &[Found], position: Option<&str>) -> Result<usize, Failure> {
         self.change(|transaction| {
             let mut written = 0;
-            for (artifact, projection) in found {
-                let is_written = match projection {
-                    Some(projection) => replace(transaction, projection)?,
-                    None => retire(transaction, artifact)?,
-                };
-                written += usize::from(is_written);
+            for (artifact, state) in found {
+                written += usize::from(apply(transaction, artifact, state)?);
             }
             if position.is_some() {
                 note(transaction, POSITION, position)?;
@@ -152,7 +158,7 @@ impl Database {
 }
 
 fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-    transaction.execute_batch(OWN_TABLE)?;
+    transaction.execute_batch(OWN_TABLES)?;
     let known: usize = read(transaction, MIGRATIONS)?.and_then(|text| text.parse().ok()).unwrap_or_default();
     if known >= migrations::LATEST {
         return Ok(());
@@ -201,23 +207,45 @@ fn without_control(status: &str) -> String {
     status.chars().map(escaped).collect()
 }
 
+/// Writes what a node has said of an artifact, unless that node is behind the file. Returns whether a row was written.
+fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqlite::Result<bool> {
+    let mut versions = transaction.prepare_cached(
+        "SELECT coalesce((SELECT committed_version FROM artifact_projections WHERE artifact_id = ?1),
+                         (SELECT version FROM plimsoll_mirror_retired WHERE artifact_id = ?1))",
+    )?;
+    let known: Option<String> = versions.query_row([artifact], |row| row.get(0))?;
+    let is_outdated = |version: &str| known.as_ref().is_some_and(|known| is_older(version, known));
+    match state {
+        State::Projected(Projection { committed_version: version, .. }) | State::Retired(Some(version))
+            if is_outdated(version) =>
+        {
+            Ok(false)
+        }
+        State::Projected(projection) => replace(transaction, projection).map(|()| true),
+        State::Retired(Some(version)) => {
+            let put = "INSERT OR REPLACE INTO plimsoll_mirror_retired (artifact_id, version) VALUES (?1, ?2)";
+            transaction.execute(put, [artifact, version])?;
+            retire(transaction, artifact)
+        }
+        // Only the rows of another tenant have an empty version.
+        State::Unknown if known.as_deref() != Some("") => Ok(false),
+        State::Retired(None) | State::Unknown => retire(transaction, artifact),
+    }
+}
+
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
 // as users may add some of their own.
-fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<bool> {
+fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
     let Projection { artifact_id, status, transition_id, occurred_at, committed_version, updated_at, produced_refs } =
         projection;
-    // The time and the node of a token have 52 bytes. The node that is read may be behind the one that was read before.
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_projections (artifact_id, status, transition_id, committed_version, updated_at, occurred_at)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO UPDATE SET
          status = excluded.status, transition_id = excluded.transition_id, occurred_at = excluded.occurred_at,
-         committed_version = excluded.committed_version, updated_at = excluded.updated_at
-         WHERE committed_version IS NULL OR substr(committed_version, 1, 52) <= substr(excluded.committed_version, 1, 52)",
+         committed_version = excluded.committed_version, updated_at = excluded.updated_at",
     )?;
     let status = without_control(status);
-    if put.execute(params![artifact_id, status, transition_id, committed_version, updated_at, occurred_at])? == 0 {
-        return Ok(false);
-    }
+    put.execute(params![artifact_id, status, transition_id, committed_version, updated_at, occurred_at])?;
     forget_refs(transaction, artifact_id)?;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_produced_refs (artifact_id, target_repo, idempotency_key, kind, number, url, created_at)
@@ -236,10 +264,10 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
             }
         }
     }
-    Ok(true)
+    Ok(())
 }
 
-/// Clears a retired artifact. The time of retirement is unknown, so the row gets the moment after its last change, which is older than any
+/// Clears a retired artifact. Not every node tells the time of retirement, so the row gets the moment after its last change, which is older than any
 /// future one. The last transition stays, as some tools do not copy a row if only its time has changed.
 fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<bool> {
     let updated_at = transaction.query_row(
