@@ -41,6 +41,27 @@ test("changes at another node appear without a reload, and leave the reader's wo
   await tab.close();
 });
 
+test("the page of an artifact does not go back when its stream comes from a node that is behind", async () => {
+  await eu.post("spec-ahead", "draft");
+  const tab = await open(browser, eu, "/console/artifact?id=spec-ahead");
+  const version = await tab.locator("[data-version]").getAttribute("data-version");
+  const streamed = tab.waitForRequest((request) => request.resourceType() === "eventsource");
+  await tab.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  assert.equal(new URL((await streamed).url()).searchParams.get("shown"), version);
+  const firstEvent = (shown) =>
+    new Promise((resolve) => {
+      const stream = new EventSource(`${location.href}&shown=${encodeURIComponent(shown)}`);
+      const end = ({ type }) => {
+        stream.close();
+        resolve(type);
+      };
+      for (const name of ["page", "heartbeat"]) stream.addEventListener(name, end);
+    });
+  assert.equal(await tab.evaluate(firstEvent, version.replace(/^\d{4}/, "2200")), "heartbeat");
+  assert.equal(await tab.evaluate(firstEvent, version.replace(/.{16}$/, "f".repeat(16))), "page");
+  await tab.close();
+});
+
 test("a change that does not exist yet appears, and moves on", async () => {
   const tab = await open(browser, ap, `/console/where?q=${pullRequest(7)}`);
   await shows(tab, "Nothing found");

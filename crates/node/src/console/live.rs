@@ -115,7 +115,7 @@ impl Follower {
         Self { artifacts, ledger, histories, last: None, _permit: permit, _counted: app.metrics.stream(), visit }
     }
 
-    /// The first page comes at once: something may have changed since the browser loaded it.
+    /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
     async fn next_page(&mut self) -> String {
         loop {
             if let Some(last) = self.last {
@@ -125,6 +125,11 @@ impl Follower {
             self.artifacts.mark_unchanged();
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.histories.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            if self.last.is_none() && self.visit.is_behind_browser().await {
+                self.changed().await;
+                sleep(PAUSE_MIN).await;
+                continue;
+            }
             let (begun, writes) = (Instant::now(), self.writes());
             let (page, mut took) = with_busy_time(self.visit.render()).await;
             if self.visit.view.compares() {

@@ -10,6 +10,8 @@ use futures_util::{StreamExt as _, stream};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, header};
 use maud::{PreEscaped, html};
+use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::projection::Token;
 use plimsoll_wire::problem::Problem;
 use tokio::time::timeout;
 
@@ -45,7 +47,8 @@ impl Visit {
     pub(super) fn new(console: Arc<Console>, view: View, head: &Parts) -> Self {
         let (visitor, headers) = session::identify(&console, &head.headers);
         let query = Form::parse(head.uri.query().unwrap_or_default());
-        let address = head.uri.path_and_query().map_or(links::HOME, |address| address.as_str()).to_owned();
+        let address = head.uri.path_and_query().map_or(links::HOME, |address| address.as_str());
+        let address = address.split_once("&shown=").map_or(address, |(address, _)| address).to_owned();
         Self { api: Api { console, headers }, view, query, is_live: view != View::SignIn, visitor, address }
     }
 
@@ -102,7 +105,27 @@ impl Visit {
     }
 
     async fn page(&self, context: &Context) -> Page {
-        Box::pin(self.view.page(context)).await.unwrap_or_else(|problem| self.page_of(&problem))
+        let version = self.artifact_version().await;
+        let page = Box::pin(self.view.page(context)).await.unwrap_or_else(|problem| self.page_of(&problem));
+        let main = html! { (page.main) @if let Some(version) = version { span hidden data-version=(version) {} } };
+        Page { main, ..page }
+    }
+
+    /// On the page of an artifact, its version at this node.
+    async fn artifact_version(&self) -> Option<Token> {
+        let id = ArtifactId::parse(self.query.get("id").filter(|_| self.view == View::Artifact)?).ok()?;
+        let console = &self.api.console;
+        let caller = console.sessions.authorize_projections(&self.api.headers).ok()?;
+        Some(console.app.projections.version(&caller.tenant, &id).await.ok()??.token)
+    }
+
+    /// Whether the browser shows a newer version of the artifact than this node has. Behind a load balancer, a page and its stream come
+    /// from different nodes.
+    pub(super) async fn is_behind_browser(&self) -> bool {
+        let Some(shown) = self.query.get("shown").and_then(|text| Token::parse(text).ok()) else { return false };
+        // A visitor whose token was removed gets the form to sign in.
+        let may_read = self.api.console.sessions.authorize_projections(&self.api.headers).is_ok();
+        may_read && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
     }
 
     fn page_of(&self, problem: &Problem) -> Page {

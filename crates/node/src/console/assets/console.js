@@ -107,7 +107,10 @@ function follow() {
   clearTimeout(timer);
   // A browser has only six connections to a node, so a tab that is not seen gives its own up.
   if (document.hidden) return;
-  stream = new EventSource(location.pathname + location.search);
+  // The page of an artifact says which version it shows, so that a node that is behind waits.
+  const version = find("[data-version]")?.dataset.version;
+  const shown = version ? `&shown=${encodeURIComponent(version)}` : "";
+  stream = new EventSource(location.pathname + location.search + shown);
   timer = setTimeout(lose, SILENCE_MS_MAX);
   stream.addEventListener("page", (event) => {
     hear();

@@ -1,6 +1,7 @@
 //! Whether the other nodes have the same version of an artifact. It asks them, so the page of the artifact loads it apart.
 
 use maud::html;
+use plimsoll_domain::projection::Token;
 use plimsoll_wire::http::v1::Explanation;
 
 use super::artifact;
@@ -11,7 +12,8 @@ use crate::console::{links, parts};
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let id = context.query.get("id").unwrap_or_default();
-    let Explanation { mut members, .. } = context.api.get(artifact::api_url(id).path("/explanation")).await?;
+    let Explanation { mut members, committed_version: here, .. } =
+        context.api.get(artifact::api_url(id).path("/explanation")).await?;
     members.sort_by(|one, other| one.region.cmp(&other.region));
     let now = html! { span.when { "now" } " " };
     let main = html! {
@@ -26,7 +28,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
                             (now) span.where { (member.region) } " "
                             @match (member.same, &member.committed_version) {
                                 (Some(true), _) => span.fact { "has the same version" },
-                                (Some(false), Some(_)) => span.fact.odd { "has another version" },
+                                (Some(false), Some(there)) => span.fact.odd { "has " (compared(there, &here)) " version" },
                                 (Some(false), None) => span.fact.odd { "does not have it" },
                                 (None, _) => span.fact.odd { "does not answer" },
                             }
@@ -37,4 +39,12 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         }
     };
     Ok(Page::new(id, main))
+}
+
+fn compared(there: &str, here: &str) -> &'static str {
+    match (Token::parse(there), Token::parse(here)) {
+        (Ok(there), Ok(here)) if there.is_older_than(here) => "an older",
+        (Ok(there), Ok(here)) if here.is_older_than(there) => "a newer",
+        _ => "another",
+    }
 }
