@@ -1,5 +1,6 @@
 //! The history of the clients' requests and responses, on which the invariants are checked.
 
+pub(crate) mod followed;
 pub(crate) mod git_log;
 pub mod ledger;
 pub mod packages;
@@ -14,6 +15,7 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::Timestamp;
 use serde_json::Value;
 
+use self::followed::Followed;
 use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
@@ -178,6 +180,7 @@ pub struct Observations {
 pub struct History {
     seen: Mutex<Observations>,
     git_logs: Mutex<GitLogs>,
+    followed: Mutex<Followed>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -190,6 +193,10 @@ impl History {
 
     pub(crate) fn git_logs(&self) -> MutexGuard<'_, GitLogs> {
         self.git_logs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn followed(&self) -> MutexGuard<'_, Followed> {
+        self.followed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A client has come to its end.

@@ -73,6 +73,7 @@ struct State {
     newest: AtomicU64,
     starts: AtomicU64,
     stores: AtomicU64,
+    was_restored: AtomicBool,
     has_left: AtomicBool,
     is_doomed: AtomicBool,
     stop: watch::Sender<bool>,
@@ -124,6 +125,7 @@ impl Host {
                 newest: AtomicU64::default(),
                 starts: AtomicU64::default(),
                 stores: AtomicU64::default(),
+                was_restored: AtomicBool::default(),
                 has_left: AtomicBool::default(),
                 is_doomed: AtomicBool::default(),
                 stop: watch::channel(false).0,
@@ -189,10 +191,16 @@ impl Host {
         match backup.filter(|(node, _)| !lock(&self.state.gone).contains(node)) {
             Some((node, disk)) => {
                 *lock(&self.state.node) = node;
+                self.state.was_restored.store(true, Ordering::Relaxed);
                 self.replace_disk(disk);
             }
             None => self.wipe(),
         }
+    }
+
+    /// Whether a node here was ever put back from a backup.
+    pub(crate) fn was_restored(&self) -> bool {
+        self.state.was_restored.load(Ordering::Relaxed)
     }
 
     /// A node that was here is no member any more: its disk is never restored.

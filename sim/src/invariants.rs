@@ -155,8 +155,8 @@ pub fn is_retired(artifact: &str) -> bool {
 /// A property: the name of what was promised, and what breaks it.
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
-/// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues, and
-/// *ordered*, which needs git logs.
+/// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
+/// *ordered*, which needs git logs, and *followed*, which is judged at each switch of nodes.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),

@@ -1,14 +1,16 @@
 //! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, a
-//! tracker of git logs, an author of directives, a producer of packages, and an unauthorized client.
+//! follower of the change feed, a tracker of git logs, an author of directives, a producer of packages, and an unauthorized client.
 
 mod author;
 mod emitter;
+mod follower;
 mod importer;
 mod producer;
 mod reader;
 mod stranger;
 mod tracker;
 
+pub(crate) use follower::Follower;
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
 
@@ -56,6 +58,7 @@ impl Clients {
             importer::import(&self),
             self.each("stranger", STRANGERS, stranger::look),
             self.each("tracker", tracker::rate(&self), tracker::track),
+            self.each("follower", follower::rate(&self), follower::follow),
         );
         self.history.client_ended();
     }
@@ -67,6 +70,12 @@ impl Clients {
             let rng = StdRng::from_seed(*seed.as_bytes());
             run(self, rng, Pace { rate, until: self.plan.scenario.lasting }).await;
         }
+    }
+
+    /// Whether the workload has only plain posts.
+    fn is_plain(&self) -> bool {
+        let workload = &self.plan.scenario.workload;
+        workload.resolves + workload.retires + workload.doubled <= 0.0
     }
 
     fn nodes(&self) -> u8 {

@@ -195,6 +195,8 @@ fn judged(
     verdict.broken.append(&mut broken(&run));
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
+    let of_follower = std::mem::take(&mut history.followed().broken).into_iter();
+    verdict.broken.extend(of_follower.map(|what| Broken { promise: "followed", what }));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
     verdict.broken.extend(of_queues.map(|what| Broken { promise: "green", what }));
     let of_reports = reported::broken(&run, &found.deployments).into_iter();

@@ -42,8 +42,7 @@ const OLD_BEGINNING: UnixNanos = UnixNanos::new(1_000_000_000_000_000_000);
 /// The actions a second of the tracker near a node. A workload of plain posts, as that of `scale`, has no tracker.
 pub(super) fn rate(clients: &Clients) -> f64 {
     let (workload, lasting) = (&clients.plan.scenario.workload, clients.plan.scenario.lasting);
-    let is_plain = workload.resolves + workload.retires + workload.doubled <= 0.0;
-    if is_plain || clients.nearest > TRACKERS_MAX || clients.plan.unposted.contains(&name(clients)) {
+    if clients.is_plain() || clients.nearest > TRACKERS_MAX || clients.plan.unposted.contains(&name(clients)) {
         return 0.0;
     }
     (workload.posts * ACTIONS_PER_POST).min(RATE_MAX).min(ACTIONS_MAX / lasting.as_secs_f64())

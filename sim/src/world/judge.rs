@@ -28,7 +28,7 @@ use crate::invariants::{Artifact, Copy, VisibleTransition};
 use crate::net::Weather;
 use crate::plan::Plan;
 use crate::validation::Queues;
-use crate::workload::now;
+use crate::workload::{Follower, now};
 
 /// How long the judge waits for an answer, and before it asks again.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -124,6 +124,10 @@ impl Judge {
             }
         }
         self.find(|found| found.converged = Some(now() - begun));
+        // The follower may have seen what was lost with a disk.
+        if let Some(node) = self.nodes().pop().filter(|_| self.hosts.iter().all(|host| host.store() == 0)) {
+            Follower { weather: &self.weather, history: &self.history }.finish(node).await;
+        }
         self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
             if let Err(problem) = self.write(node).await {

@@ -9,7 +9,7 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 40] = [
+const FOUND: [(&str, &[&str], &str); 41] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
@@ -50,6 +50,7 @@ const FOUND: [(&str, &[&str], &str); 40] = [
     ("left-out-is-green", &["validation", "--seed", "1"], "green"),
     ("arrival-wins", &["flapping-link", "--seed", "1"], "ordered"),
     ("callback-sets-status", &["flapping-link", "--seed", "1"], "ordered"),
+    ("closed-too-early", &["flapping-link", "--seed", "1"], "followed"),
 ];
 
 #[test]

@@ -1,0 +1,101 @@
+//! What the follower of the change feed knows, and the invariant *followed*: wherever it goes on, it misses nothing.
+
+use std::collections::BTreeMap;
+
+use plimsoll_domain::projection::Token;
+
+/// An artifact as a node has told it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Version {
+    pub(crate) token: Token,
+    pub(crate) is_retired: bool,
+}
+
+/// By artifact.
+pub(crate) type Versions = BTreeMap<String, Version>;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Followed {
+    /// `None` until it has read the list.
+    pub(crate) position: Option<String>,
+    pub(crate) versions: Versions,
+    /// The time of the latest fact that its node had when it began, in nanoseconds. The list leaves out what was retired by then.
+    pub(crate) listed_at: u64,
+    pub(crate) broken: Vec<String>,
+}
+
+impl Followed {
+    /// Applies an event as the manual says.
+    pub(crate) fn hear(&mut self, artifact: String, version: Version) {
+        let known = self.versions.entry(artifact).or_insert(version);
+        if !version.token.is_older_than(known.token) {
+            *known = version;
+        }
+    }
+
+    /// The follower has read the feed of a node to its end, and that node had shown these versions before.
+    pub(crate) fn check_not_behind(&mut self, node: u8, shown: &Versions) {
+        let is_missed = |(artifact, version): &(&String, &Version)| match self.versions.get(*artifact) {
+            Some(known) => known.token.is_older_than(version.token),
+            None => version.token.updated_at().get() > self.listed_at,
+        };
+        let missed = shown.iter().find(is_missed);
+        self.broken.extend(missed.map(|(artifact, version)| {
+            format!("the feed of n{node} has left out {artifact} at {}, after a switch of nodes", version.token)
+        }));
+    }
+
+    /// The same once all nodes are equal, and nothing was lost. Now the digests must agree too.
+    pub(crate) fn check_equal(&mut self, node: u8, shown: &Versions) {
+        let projected = |versions: &Versions, artifact: &String| {
+            versions.get(artifact).filter(|one| !one.is_retired).map(|one| one.token)
+        };
+        let mut artifacts = shown.keys().chain(self.versions.keys());
+        let differing = artifacts.find(|artifact| projected(shown, artifact) != projected(&self.versions, artifact));
+        let broken = differing.map(|artifact| {
+            let (known, there) = (self.versions.get(artifact), shown.get(artifact));
+            format!("the follower ends with {artifact} as {known:?}, and n{node} has {there:?}")
+        });
+        self.broken.extend(broken);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use plimsoll_domain::id::NodeId;
+    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+
+    use super::*;
+
+    fn version(time: u64, digest: u64) -> Version {
+        let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
+        Version { token: Token { stamp, digest }, is_retired: false }
+    }
+
+    /// How often a follower that has heard `a` at time 5 is behind, and how often it differs.
+    fn judged(artifact: &str, shown: Version) -> (usize, usize) {
+        let mut followed = Followed { listed_at: 3, ..Followed::default() };
+        for heard in [version(5, 9), version(5, 1), version(4, 7)] {
+            followed.hear("a".into(), heard);
+        }
+        let shown = Versions::from([("a".into(), version(5, 1)), (artifact.into(), shown)]);
+        followed.check_not_behind(1, &shown);
+        let behind = followed.broken.len();
+        followed.check_equal(1, &shown);
+        (behind, followed.broken.len() - behind)
+    }
+
+    #[test]
+    fn a_missed_change_retirement_or_digest_is_detected() {
+        assert_eq!(judged("a", version(5, 1)), (0, 0));
+        assert_eq!(judged("a", version(6, 1)), (1, 1));
+        assert_eq!(judged("a", Version { is_retired: true, ..version(6, 1) }), (1, 1));
+        assert_eq!(judged("a", version(5, 2)), (0, 1));
+        assert_eq!(judged("b", version(4, 1)), (1, 1));
+        assert_eq!(
+            judged("b", version(3, 1)),
+            (0, 1),
+            "a node that is behind may show what was retired before the list"
+        );
+    }
+}
