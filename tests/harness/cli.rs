@@ -110,12 +110,24 @@ impl Background {
         Self { process, output }
     }
 
+    /// The lines that it prints from now on, for another thread to read.
+    ///
+    /// # Panics
+    /// If no descriptor is left.
+    pub fn take_lines(&mut self) -> impl Iterator<Item = String> + Send + use<> {
+        BufReader::new(self.stdout()).lines().map_while(Result::ok)
+    }
+
+    fn stdout(&self) -> File {
+        File::from(self.output.get_ref().as_fd().try_clone_to_owned().expect("a descriptor is left"))
+    }
+
     /// Drains its stdout from now on, so that it does not block on a full pipe.
     ///
     /// # Panics
     /// If no descriptor is left.
     pub fn discard_output(&self) {
-        let mut output = File::from(self.output.get_ref().as_fd().try_clone_to_owned().expect("a descriptor is left"));
+        let mut output = self.stdout();
         thread::spawn(move || io::copy(&mut output, &mut io::sink()));
     }
 

@@ -1,5 +1,8 @@
 //! Clients whose one URL is a real nginx, which sends each request to the next of three nodes that are 200 ms apart.
 
+mod positions;
+mod readers;
+
 use plimsoll_tests::balancer::Balancer;
 use plimsoll_tests::cluster::{BOUND, until};
 use plimsoll_tests::distant_nodes::DistantNodes;

@@ -22,7 +22,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-cli", &["plimsoll-client", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
-    ("plimsoll-tests", &["plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
+    ("plimsoll-tests", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
     ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-tidy", &[]),
