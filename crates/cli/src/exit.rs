@@ -58,7 +58,7 @@ impl Exit {
             507 if problem.known_kind() == Some(Kind::DiskFull) => Self::Transient,
             401 | 403 => Self::Config,
             409 | 412 => Self::Conflict,
-            408 | 423 | 429 | 500 | 502..=504 => Self::Transient,
+            408 | 421 | 423 | 429 | 500 | 502..=504 => Self::Transient,
             400..=499 | 507 => Self::Refused,
             _ => Self::Other,
         }
@@ -95,6 +95,7 @@ mod tests {
                 | Kind::BranchNotFound
                 | Kind::ProjectionMoved => Exit::Conflict,
                 Kind::SlowBody
+                | Kind::OtherNode
                 | Kind::RateLimited
                 | Kind::UploadUnreachable
                 | Kind::Internal

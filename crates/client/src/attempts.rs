@@ -118,6 +118,11 @@ impl Attempts {
         }
     }
 
+    /// Whether one of the attempts may have had an effect.
+    pub(crate) fn may_be_applied(&self) -> bool {
+        self.outcome != Outcome::NotApplied
+    }
+
     /// Takes note that something may have been applied.
     pub(crate) fn doubt(&mut self) {
         self.outcome = self.outcome.max(Outcome::Unknown);

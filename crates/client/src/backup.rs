@@ -1,4 +1,4 @@
-//! Reads all data of one node, for a backup. These requests need the scope `backup`, and a client with one URL.
+//! Reads all data of one node, for a backup. These requests need the scope `backup`, and a client of [one node](Client::at_node).
 
 use std::time::Duration;
 

@@ -27,9 +27,10 @@ use tokio::time::Instant;
 
 use crate::attempts::{Attempts, Repeat};
 use crate::call::{Client, pause};
-use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Cause, Error, Failure, TransportError, is_transient_status};
 use crate::lines::{Lines, unless_silent};
+use crate::recent_writes::DRIFT_MAX;
+use crate::route::Route;
 use crate::transport::read_refusal;
 
 /// The most lines [`Client::post_batch`] takes: they and their answers are held in memory.
@@ -78,7 +79,7 @@ impl Client {
     ///
     /// If the batch moves to another node, or goes to another node than the last post of this client, the client first
     /// waits until two seconds after that post. This keeps the order of the lines although the clocks of the two nodes
-    /// differ, up to the default `max_drift`.
+    /// differ, up to the default `max_drift`. Behind a load balancer, the batch goes to the node of that post within this time.
     ///
     /// # Errors
     /// The whole batch was rejected, or the retries are exhausted. The error has the results so far.
@@ -107,8 +108,10 @@ impl Client {
             let drift = shared.recent_writes().pause_before(at, Instant::now());
             pause(drift).await;
             let sent = std::mem::take(&mut progress.open);
-            let result = self.post_once(at, lines, &sent, &mut progress, gaps).await;
-            self.remember_answers(at, sent.iter().filter_map(|index| progress.answers[*index].as_ref()));
+            let mut route = self.route(at, Repeat::Idempotent);
+            route.require(shared.recent_writes().node_for_batch(at, Instant::now()));
+            let result = self.post_once(&mut route, lines, &sent, &mut progress, gaps).await;
+            self.remember_answers(&route, sent.iter().filter_map(|index| progress.answers[*index].as_ref()));
             if gaps == Gaps::HoldBack {
                 progress.hold_back(lines);
             }
@@ -118,8 +121,10 @@ impl Client {
                 Ok(()) => progress.open_problem(),
                 Err(failure) if is_cut_off(&failure.cause) && progress.open == sent => {
                     attempts.doubt();
-                    self.ask_refusal(at).await.unwrap_or(failure)
+                    self.ask_refusal(&mut route).await.unwrap_or(failure)
                 }
+                // After that time, any node can take the batch.
+                Err(failure) if failure.cause.is_misdirected() => Failure { retry_after: Some(DRIFT_MAX), ..failure },
                 Err(failure) => failure,
             };
             match attempts.retry(at, failure, Repeat::Idempotent, shared).await {
@@ -131,7 +136,7 @@ impl Client {
         Ok(progress.answers.into_iter().flatten().collect())
     }
 
-    fn remember_answers<'a>(&self, at: EndpointIndex, answers: impl Iterator<Item = &'a BatchLine>) {
+    fn remember_answers<'a>(&self, route: &Route, answers: impl Iterator<Item = &'a BatchLine>) {
         let mut recent_writes = self.shared().recent_writes();
         for answer in answers {
             match &answer.body {
@@ -139,14 +144,14 @@ impl Client {
                 BatchBody::Accepted(body) => recent_writes.repeated(body),
                 BatchBody::Problem(_) => continue,
             }
-            recent_writes.record_endpoint(at, Instant::now());
+            recent_writes.record_node(route.at, route.node(), Instant::now());
         }
     }
 
     /// Posts the lines `sent` and takes their answers.
     async fn post_once(
         &self,
-        at: EndpointIndex,
+        route: &mut Route,
         lines: &[Bytes],
         sent: &[usize],
         progress: &mut BatchProgress,
@@ -158,7 +163,7 @@ impl Client {
             body.extend_from_slice(&lines[*index]);
             body.extend_from_slice(b"\n");
         }
-        let mut answers = self.open_batch(at, pieces(body.freeze()), gaps).await?;
+        let mut answers = self.open_batch(route, body.freeze(), gaps).await?;
         let mut due = sent.iter();
         let mut is_ended = false;
         while let Some(answer) = answers.next_line().await? {
@@ -185,15 +190,12 @@ impl Client {
 
     /// Why the node refuses batches, if it does. A node may answer and close before it has read a long body; then
     /// the answer is lost with the connection, and looks like a passing fault. An empty batch brings it back.
-    async fn ask_refusal(&self, at: EndpointIndex) -> Option<Failure> {
-        let refusal = self.open_batch(at, stream::empty(), Gaps::Skipped).await.err()?;
+    async fn ask_refusal(&self, route: &mut Route) -> Option<Failure> {
+        let refusal = self.open_batch(route, Bytes::new(), Gaps::Skipped).await.err()?;
         matches!(refusal.cause, Cause::Problem(_)).then_some(refusal)
     }
 
-    async fn open_batch<S>(&self, at: EndpointIndex, body: S, gaps: Gaps) -> Result<BatchAnswers, Failure>
-    where
-        S: Stream<Item = Bytes> + Send + 'static,
-    {
+    async fn open_batch(&self, route: &mut Route, body: Bytes, gaps: Gaps) -> Result<BatchAnswers, Failure> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
         headers.insert(ACCEPT, HeaderValue::from_static("application/x-ndjson, application/problem+json"));
@@ -201,14 +203,21 @@ impl Client {
             headers.insert("plimsoll-keep-order", HeaderValue::from_static("true"));
         }
         let silence = self.shared().timeout.saturating_add(RATE_PATIENCE);
-        let transport = self.shared().pool.transport(at);
-        let (answer, sent) = transport.send_stream((Method::POST, PATH), headers, body, silence).await?;
-        if answer.status() != StatusCode::OK {
-            return Err(tokio::time::timeout(silence, read_refusal(answer))
-                .await
-                .unwrap_or_else(|_| Cause::Timeout { after: silence }.into()));
+        let transport = self.shared().pool.transport(route.at);
+        loop {
+            route.address(&mut headers);
+            let sending = transport.send_stream((Method::POST, PATH), headers.clone(), pieces(body.clone()), silence);
+            let (answer, sent) = sending.await?;
+            let has_missed = route.has_missed(&answer, transport);
+            if answer.status() == StatusCode::OK {
+                let lines = Lines::new(answer.into_body(), ANSWER_LINE_BYTES_MAX);
+                return Ok(BatchAnswers { lines, silence, sent });
+            }
+            let refusal = tokio::time::timeout(silence, read_refusal(answer)).await;
+            if !has_missed {
+                return Err(refusal.unwrap_or_else(|_| Cause::Timeout { after: silence }.into()));
+            }
         }
-        Ok(BatchAnswers { lines: Lines::new(answer.into_body(), ANSWER_LINE_BYTES_MAX), silence, sent })
     }
 }
 

@@ -91,8 +91,6 @@ impl Builder {
     /// [`Kind::NotYetReplicated`](crate::wire::problem::Kind::NotYetReplicated). The latter two need an additional
     /// round trip. A cursor query that names a transition waits only for that one. Lists and [`Client::cursors`] do not
     /// wait.
-    ///
-    /// Each URL must belong to one node. Behind a load balancer, this works for cursors only.
     #[must_use]
     pub const fn read_your_writes(mut self, wait: Duration) -> Self {
         self.read_your_writes = Some(wait);

@@ -18,13 +18,15 @@ use crate::endpoint_pool::EndpointPool;
 use crate::error::{Cause, Error, Failure, Outcome};
 use crate::recent_writes::{RecentWrites, Written};
 use crate::retry::RetryPolicy;
-use crate::transport::{empty_body, read_body, read_refusal, whole_body};
+use crate::route::{Affinity, Route};
+use crate::transport::{empty_body, header_value, read_body, read_refusal, whole_body};
 
 /// A client of one store, at one or several of its nodes. Cloning it is cheap and shares its connections, what it knows
 /// of the nodes, and what it remembers of its writes.
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
+    affinity: Affinity,
     /// The position of the change feed that reads of projections wait for.
     position: Option<Arc<str>>,
 }
@@ -68,7 +70,7 @@ pub(crate) struct Call {
     pub(crate) also_success: Option<StatusCode>,
     /// The only endpoint it is for.
     pub(crate) only: Option<EndpointIndex>,
-    /// A request that has to succeed first, at the same endpoint.
+    /// A request that has to succeed first, at the same node.
     pub(crate) demand: Option<Box<Self>>,
 }
 
@@ -120,11 +122,11 @@ impl Client {
     ) -> Self {
         let recent_writes = Mutex::default();
         let shared = Arc::new(Shared { pool, timeout, retry, jitter, read_your_writes, recent_writes });
-        Self { shared, position: None }
+        Self { shared, affinity: Affinity::Any, position: None }
     }
 
     pub(crate) fn with_position(&self, position: Option<Arc<str>>) -> Self {
-        Self { shared: Arc::clone(&self.shared), position }
+        Self { position, ..self.clone() }
     }
 
     pub(crate) fn position(&self) -> Option<&str> {
@@ -138,7 +140,41 @@ impl Client {
         let Shared { pool, timeout, retry, jitter, read_your_writes, .. } = self.shared();
         let pool = pool.narrowed(*timeout, keep)?;
         let narrowed = Self::new(pool, *timeout, *retry, SplitMix64::new(jitter.draw()), *read_your_writes);
-        Some(narrowed.with_position(self.position.clone()))
+        Some(Self { shared: narrowed.shared, ..self.clone() })
+    }
+
+    /// A clone that stays with one node behind a load balancer until that node fails, as any client stays with one of several URLs. So a
+    /// read shows at least what the requests before it have read and written.
+    ///
+    /// A balancer that picks a node for each request needs as many tries for it as it has nodes. The bytes of files and the change feed
+    /// go to any node. Clones share the choice of the node, so a request of a clone that is not sticky can change it.
+    #[must_use]
+    pub fn sticky(&self) -> Self {
+        self.with_affinity(Affinity::Sticky)
+    }
+
+    /// Like [`Self::sticky`], for the node with this id and no other. While that node is unreachable, requests fail with `other-node`,
+    /// which is retried. Nodes of earlier releases serve the requests whatever their id.
+    ///
+    /// # Errors
+    /// The id is invalid.
+    pub fn at_node(&self, node_id: &str) -> Result<Self, Error> {
+        Ok(self.with_affinity(Affinity::Only(header_value("the node id", node_id).map_err(Error::unsent)?)))
+    }
+
+    pub(crate) fn with_affinity(&self, affinity: Affinity) -> Self {
+        Self { affinity, ..self.clone() }
+    }
+
+    /// A clone for the node that a request has reached, if that is known.
+    pub(crate) fn staying_on(&self, route: &Route) -> Self {
+        route.node().map_or_else(|| self.clone(), |node| self.with_affinity(Affinity::Only(node.clone())))
+    }
+
+    pub(crate) fn route(&self, at: EndpointIndex, repeat: Repeat) -> Route {
+        let transport = self.shared.pool.transport(at);
+        let route = Route::new(at, &self.affinity, transport);
+        if repeat == Repeat::IdempotentHere { route.identified(transport) } else { route }
     }
 
     /// The URLs of its endpoints, as they were given.
@@ -174,53 +210,56 @@ impl Client {
         self.call(&Call { only: Some(at), ..call }).await
     }
 
-    /// Like [`Self::call`], and also returns the endpoint of the last attempt.
-    pub(crate) async fn call_somewhere(&self, call: &Call) -> (EndpointIndex, Result<Answer, Error>) {
+    /// Like [`Self::call`], and also returns the route of the last attempt.
+    pub(crate) async fn call_somewhere(&self, call: &Call) -> (Route, Result<Answer, Error>) {
         let shared = self.shared();
-        let (mut at, mut attempts) = match call.only {
+        let (at, mut attempts) = match call.only {
             Some(only) => (only, Attempts::begin_pinned()),
             None => (shared.pool.pick().await, Attempts::begin()),
         };
         attempts.policy = call.retry;
         attempts.awaits_position = call.awaits_position;
+        let mut route = self.route(at, call.repeat);
         loop {
-            let failure = match self.attempt(at, call, &attempts).await {
+            let failure = match self.attempt(&mut route, call, &attempts).await {
                 Ok(answer) => {
-                    shared.pool.succeeded(at);
-                    return (at, Ok(answer));
+                    shared.pool.succeeded(route.at);
+                    return (route, Ok(answer));
                 }
                 Err(failure) => failure,
             };
-            match attempts.retry(at, failure, call.repeat, shared).await {
-                Ok(next) => at = next,
-                Err(error) => return (at, Err(error)),
+            match attempts.retry(route.at, failure, call.repeat, shared).await {
+                Ok(_) if call.repeat == Repeat::IdempotentHere && attempts.may_be_applied() => route.hold(),
+                Ok(next) => route = self.route(next, call.repeat),
+                Err(error) => return (route, Err(error)),
             }
         }
     }
 
     /// Sends a request once, to one endpoint.
     pub(crate) async fn call_once(&self, at: EndpointIndex, call: &Call) -> Result<Answer, Error> {
-        self.exchange(at, call, call.wait).await.map_err(|failure| {
+        self.exchange(&mut self.route(at, call.repeat), call, call.wait).await.map_err(|failure| {
             let outcome = if call.repeat == Repeat::Read { Outcome::NotApplied } else { failure.cause.outcome() };
             Error::new(failure, outcome, 1).at(self.shared().pool.url(at))
         })
     }
 
-    async fn attempt(&self, at: EndpointIndex, call: &Call, attempts: &Attempts) -> Result<Answer, Failure> {
+    async fn attempt(&self, route: &mut Route, call: &Call, attempts: &Attempts) -> Result<Answer, Failure> {
         let left = |wait: Duration| wait.saturating_sub(attempts.elapsed());
         if let Some(demand) = &call.demand {
-            self.exchange(at, demand, left(demand.wait)).await?;
+            self.exchange(route, demand, left(demand.wait)).await?;
+            route.hold();
         }
-        self.exchange(at, call, left(call.wait).max(call.wait_of_each_attempt)).await
+        self.exchange(route, call, left(call.wait).max(call.wait_of_each_attempt)).await
     }
 
-    /// One attempt. A long poll is repeated if `wait` is longer than a node grants at once.
-    async fn exchange(&self, at: EndpointIndex, call: &Call, wait: Duration) -> Result<Answer, Failure> {
+    /// One attempt. It is repeated if it misses its node, and so is a long poll if `wait` is longer than a node grants at once.
+    async fn exchange(&self, route: &mut Route, call: &Call, wait: Duration) -> Result<Answer, Failure> {
         let begun = Instant::now();
         loop {
             let left = wait.saturating_sub(begun.elapsed());
             let (asked, granted) = (Instant::now(), left.min(WAIT_GRANTED_MAX));
-            let result = self.exchange_once(at, call, granted).await;
+            let Some(result) = self.exchange_once(route, call, granted).await.transpose() else { continue };
             let is_in_vain = match &result {
                 Ok(answer) => answer.status == StatusCode::NOT_MODIFIED,
                 Err(Failure { cause: Cause::Problem(problem), .. }) => {
@@ -235,7 +274,8 @@ impl Client {
         }
     }
 
-    async fn exchange_once(&self, at: EndpointIndex, call: &Call, wait: Duration) -> Result<Answer, Failure> {
+    /// `None` if the request has missed its node.
+    async fn exchange_once(&self, route: &mut Route, call: &Call, wait: Duration) -> Result<Option<Answer>, Failure> {
         let after = self.shared.timeout.min(call.timeout_max).saturating_add(wait).saturating_add(call.takes);
         let exchange = async {
             let mut headers = call.headers.clone();
@@ -246,16 +286,19 @@ impl Client {
                 let prefer = HeaderValue::try_from(format!("wait={seconds}")).ok();
                 headers.extend(prefer.map(|value| (HeaderName::from_static("prefer"), value)));
             }
-            let transport = self.shared.pool.transport(at);
+            route.address(&mut headers);
+            let transport = self.shared.pool.transport(route.at);
             let answer = transport.send(call.method.clone(), &call.path, headers, body).await?;
+            let has_missed = route.has_missed(&answer, transport);
             let status = answer.status();
             let is_success =
                 status.is_success() || status == StatusCode::NOT_MODIFIED || Some(status) == call.also_success;
             if !is_success {
-                return Err(read_refusal(answer).await);
+                let refusal = read_refusal(answer).await;
+                return if has_missed { Ok(None) } else { Err(refusal) };
             }
             let body = read_body(answer.into_body(), call.answer_bytes_max).await?;
-            Ok(Answer { status, body })
+            Ok(Some(Answer { status, body }))
         };
         match tokio::time::timeout(after, exchange).await {
             Ok(result) => result,

@@ -3,20 +3,43 @@
 //! Each of these requests is about one node: with several URLs it goes to the one that the client uses at the moment,
 //! and is retried only there. Otherwise the result could be about the wrong node, or the wrong node could leave.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use http::Method;
-use plimsoll_wire::http::v1::ClusterStatus;
+use futures_util::future::join_all;
+use http::header::CONNECTION;
+use http::{HeaderValue, Method};
+use plimsoll_wire::http::v1::{ClusterStatus, Health};
 use plimsoll_wire::problem::Kind;
 
 use crate::attempts::Repeat;
 use crate::call::{Call, Client, decode, no_content};
 use crate::error::{Cause, Error, Outcome};
+use crate::route::Affinity;
+
+/// A load balancer that picks one of two nodes at random looks like one node once in 2¹⁶ times.
+const SAMPLES: usize = 16;
 
 /// A node that leaves waits up to 30 s each for its files to be copied, for another node to have the rest, and for another one to lead the ledger.
 const LEAVING_TIME_MAX: Duration = Duration::from_secs(95);
 
 impl Client {
+    /// The ids of the nodes that answer at the URL that the client uses, over 17 connections. Several ids mean a load balancer. One
+    /// that sends each client to a fixed node looks like that node. This needs no API token.
+    ///
+    /// # Errors
+    /// The retries are exhausted.
+    pub async fn node_ids(&self) -> Result<BTreeSet<String>, Error> {
+        let any = self.with_affinity(Affinity::Any);
+        let mut call = Call::get("/healthz".to_owned());
+        call.headers.insert(CONNECTION, HeaderValue::from_static("close"));
+        let (route, first) = any.call_somewhere(&call).await;
+        let first: Health = decode(&first?, Repeat::Read)?;
+        let samples = join_all((0..SAMPLES).map(|_| any.call_once(route.at, &call))).await;
+        let others = samples.into_iter().flatten().filter_map(|answer| decode(&answer, Repeat::Read).ok());
+        Ok(others.chain([first]).map(|health| health.node_id).collect())
+    }
+
     /// Reads the state of the node that the client uses, and of its cluster as that node sees it. Like all methods
     /// below, it needs an API token with the scope `admin`.
     ///
@@ -32,13 +55,15 @@ impl Client {
     /// of its data, which can take a minute and a half in addition to the timeout. Then you can stop the node.
     ///
     /// A repetition has no effect, so the request is retried after any temporary failure, at that node only. Use a
-    /// client with this one URL: with several, the nearest node leaves.
+    /// client with this one URL: with several, the nearest node leaves, and behind a load balancer any
+    /// node. [`Client::node_ids`] detects a balancer, and [`Client::at_node`] chooses a node behind it.
     ///
     /// # Errors
     /// `under-replicated` if no other member had all data in time: the node has not left, and continues as before.
     /// `no-such-route` for a single node; `forbidden`; or the retries are exhausted.
     pub async fn leave(&self) -> Result<(), Error> {
-        let call = Call { takes: LEAVING_TIME_MAX, ..command(Method::POST, "/cluster/leave".to_owned()) };
+        let call = command(Method::POST, "/cluster/leave".to_owned());
+        let call = Call { takes: LEAVING_TIME_MAX, repeat: Repeat::IdempotentHere, ..call };
         self.command(call).await.map_err(|error| match error.kind() {
             // Of a transition it says that it stands; of this, that nothing is changed.
             Some(Kind::UnderReplicated) => error.with_outcome(Outcome::NotApplied),

@@ -4,7 +4,7 @@
 //! response is retried: it has an idempotency key, by which any node recognises the repetition.
 
 use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
-use http::{HeaderValue, Method};
+use http::{HeaderMap, HeaderValue, Method};
 use plimsoll_wire::http::v1::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveWritten,
     PatchDirective, PullRequestReport, PutDirective, PutPullRequestState,
@@ -26,6 +26,14 @@ pub enum Consistency {
     Local,
     /// Includes all earlier changes, of all nodes. It needs a quorum of the ledger.
     Latest,
+}
+
+impl Consistency {
+    pub(crate) fn add_to(self, headers: &mut HeaderMap) {
+        if self == Self::Latest {
+            headers.insert(HeaderName::from_static("plimsoll-consistency"), HeaderValue::from_static("latest"));
+        }
+    }
 }
 
 /// The condition for a write to a directive.
@@ -174,9 +182,7 @@ impl Client {
         consistency: Consistency,
     ) -> Result<Body, Error> {
         let mut call = Call { answer_bytes_max: REVISIONS_BYTES_MAX, ..Call::get(path) };
-        if consistency == Consistency::Latest {
-            call.headers.insert(HeaderName::from_static("plimsoll-consistency"), HeaderValue::from_static("latest"));
-        }
+        consistency.add_to(&mut call.headers);
         self.call_json(&call).await
     }
 

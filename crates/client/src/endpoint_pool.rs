@@ -137,6 +137,7 @@ impl EndpointPool {
         if !failure.cause.is_of_the_node() {
             return;
         }
+        self.transport(at).set_node(None);
         let reason = || SwitchReason::Failed { detail: in_full(&failure.cause) };
         self.shared.note(|choice| choice.failed(at, failure.retry_after, Instant::now()), reason);
     }

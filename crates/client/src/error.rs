@@ -185,6 +185,11 @@ impl Cause {
         matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::DiskFull))
     }
 
+    /// Whether the request has reached only other nodes than the one that it is for.
+    pub(crate) fn is_misdirected(&self) -> bool {
+        matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::OtherNode))
+    }
+
     /// Whether bytes that were sent have to be sent again.
     pub(crate) fn is_of_gone_bytes(&self) -> bool {
         matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::BytesNotHere))
@@ -224,9 +229,9 @@ impl Cause {
 }
 
 /// Statuses after which the same request may succeed. 501 and 505 are the same each time; 507 needs an operator to make room. 408 says that
-/// the body was too slow, which a better moment cures (RFC 9110, section 15.5.9).
+/// the body was too slow, which a better moment cures (RFC 9110, section 15.5.9). After 421, a load balancer may find the node again.
 pub(crate) const fn is_transient_status(status: u16) -> bool {
-    matches!(status, 408 | 423 | 429 | 500 | 502 | 503 | 504)
+    matches!(status, 408 | 421 | 423 | 429 | 500 | 502 | 503 | 504)
 }
 
 fn problem_outcome(problem: &Problem) -> Outcome {
@@ -366,10 +371,14 @@ mod tests {
             .filter(|kind| Cause::Problem(Box::new(Problem::new(**kind, ""))).is_transient())
             .map(|kind| kind.name())
             .collect();
-        for name in ["slow-body", "rate-limited", "internal", "overloaded", "not-ready", "not-yet-replicated"] {
+        for name in
+            ["slow-body", "rate-limited", "internal", "overloaded", "not-ready", "not-yet-replicated", "other-node"]
+        {
             assert!(transient.contains(&name), "{name} may pass");
         }
-        for kind in Kind::ALL.iter().filter(|kind| matches!(kind.status(), 400..=407 | 409..=422 | 424..=428 | 507)) {
+        for kind in
+            Kind::ALL.iter().filter(|kind| matches!(kind.status(), 400..=407 | 409..=420 | 422 | 424..=428 | 507))
+        {
             assert!(!transient.contains(&kind.name()), "{} does not pass by itself", kind.name());
         }
     }

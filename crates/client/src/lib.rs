@@ -20,6 +20,9 @@
 //! the change feed misses nothing when it changes nodes, also behind one URL, and [`Client::at_least`] reads what an
 //! event has told.
 //!
+//! A URL may be that of a load balancer. A retry that has to stay with its node, and a read that includes the client's own
+//! writes, find their node behind it. A [sticky](Client::sticky) client does that for all its requests.
+//!
 //! Requests about the cluster go to the node that the client uses at the moment: see [`Client::cluster`].
 //!
 //! For simulations, time comes from tokio, jitter from a seed, and connections from a [`Connect`]. Idempotency keys are
@@ -66,6 +69,7 @@ mod projections;
 mod recent_writes;
 mod repositories;
 mod retry;
+mod route;
 pub mod sse;
 #[cfg(test)]
 mod tests;

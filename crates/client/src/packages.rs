@@ -18,7 +18,7 @@ use plimsoll_wire::http::v1::{
     ExtendRetention, FinalizePackage, NewPackageFile, Package, PackageFile, PackageFileLine, PackageFilePage,
     PackagePage, PostPackage, PostPackageFile,
 };
-
+use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
 
 use crate::attempts::{Attempts, Repeat};
@@ -289,7 +289,13 @@ impl Client {
         let mut call =
             Call { answer_bytes_max: MANIFEST_BYTES_MAX, ..Call::get(package_path(&package.id, "/manifest")?) };
         call.headers.insert(ACCEPT, HeaderValue::from_static("application/cbor, application/problem+json"));
-        let answer = self.call(&call).await?;
+        let answer = match self.call(&call).await {
+            Err(error) if may_lag(&error) => {
+                Consistency::Latest.add_to(&mut call.headers);
+                self.call(&call).await?
+            }
+            answer => answer?,
+        };
         let digest = Digest::of(&answer.body).to_string();
         if package.manifest_digest.as_ref().is_none_or(|expected| *expected == digest) {
             return Ok(answer.body);
@@ -302,9 +308,17 @@ impl Client {
     /// # Errors
     /// `not-found`, or the retries are exhausted.
     pub async fn download(&self, digest: &Digest, from: u64) -> Result<Download, Error> {
+        match self.download_as_of(digest, from, Consistency::Local).await {
+            Err(error) if may_lag(&error) => self.download_as_of(digest, from, Consistency::Latest).await,
+            download => download,
+        }
+    }
+
+    async fn download_as_of(&self, digest: &Digest, from: u64, consistency: Consistency) -> Result<Download, Error> {
         let mut path = "/blobs/".to_owned();
         push_segment(&mut path, "the digest", &digest.to_string()).map_err(Error::unsent)?;
         let mut headers = HeaderMap::new();
+        consistency.add_to(&mut headers);
         if from > 0 {
             let range = HeaderValue::try_from(format!("bytes={from}-"));
             headers.insert(RANGE, range.expect("digits are visible ASCII"));
@@ -356,6 +370,11 @@ impl Download {
             }
         }
     }
+}
+
+/// Whether the node may not have a package yet that another node has shown.
+fn may_lag(error: &Error) -> bool {
+    matches!(error.kind(), Some(Kind::NotFound | Kind::PackageOpen))
 }
 
 fn package_path(id: &str, rest: &str) -> Result<String, Error> {

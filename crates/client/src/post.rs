@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use crate::attempts::Repeat;
 use crate::call::{Answer, Call, Client, decode, unexpected};
-use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Error, Outcome};
+use crate::route::Route;
 use crate::transport::header_value;
 
 /// The condition for a transition. The node checks it against its own state.
@@ -67,7 +67,7 @@ impl Client {
     /// lost. But the node compares with its own state, and after a switch it can be behind the node from which you read
     /// the version. Read the artifact again, with the same client, before you post again.
     ///
-    /// If a client with several nodes has posted to the artifact before, and you give no `committed_version`, it adds
+    /// If the client has posted to the artifact before, and you give no `committed_version`, it adds
     /// the latest version that it received: so a later post gets a later time, even on a node whose clock is behind. If
     /// that clock is too far behind (`max_drift`), the node answers `ahead-of-clock`, which is retried, or
     /// beyond a minute 422 with the field `committed_version`.
@@ -92,11 +92,11 @@ impl Client {
                 call.repeat = Repeat::IdempotentHere;
             }
         }
-        let (at, result) = self.call_somewhere(&call).await;
+        let (route, result) = self.call_somewhere(&call).await;
         match result {
             Ok(answer) => {
                 let posted = posted(&answer)?;
-                self.remember(at, &posted);
+                self.remember(&route, &posted);
                 Ok(posted)
             }
             Err(error) if error.kind() == Some(Kind::ProjectionMoved) => Err(error.with_outcome(Outcome::NotApplied)),
@@ -113,7 +113,7 @@ impl Client {
     }
 
     fn after_own_writes<'a>(&self, transition: &'a NewTransition) -> Cow<'a, NewTransition> {
-        let is_silent = self.shared().pool.len() > 1 && transition.committed_version.is_none();
+        let is_silent = transition.committed_version.is_none();
         match self.last_written(&transition.artifact_id).filter(|_| is_silent) {
             Some(written) => {
                 let mut transition = transition.clone();
@@ -124,13 +124,13 @@ impl Client {
         }
     }
 
-    fn remember(&self, at: EndpointIndex, posted: &Posted) {
+    fn remember(&self, route: &Route, posted: &Posted) {
         let mut recent_writes = self.shared().recent_writes();
         match posted {
             Posted::Accepted(answer) => recent_writes.accepted(answer),
             Posted::Repeated(answer) => recent_writes.repeated(answer),
         }
-        recent_writes.record_endpoint(at, Instant::now());
+        recent_writes.record_node(route.at, route.node(), Instant::now());
     }
 }
 

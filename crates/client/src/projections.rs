@@ -248,7 +248,7 @@ impl Client {
             call.headers.insert(IF_MATCH, value);
             call.repeat = Repeat::IdempotentHere;
         }
-        let (at, result) = self.call_somewhere(&call).await;
+        let (route, result) = self.call_somewhere(&call).await;
         let error = match result {
             Ok(answer) if answer.status == StatusCode::NO_CONTENT => {
                 self.shared().recent_writes().forget(artifact_id);
@@ -259,7 +259,7 @@ impl Client {
         };
         let is_ambiguous = error.outcome() == Outcome::Unknown
             && matches!(error.kind(), Some(Kind::NotProjected | Kind::ProjectionMoved));
-        if is_ambiguous && self.is_gone(at, artifact_id).await {
+        if is_ambiguous && self.staying_on(&route).is_gone(route.at, artifact_id).await {
             self.shared().recent_writes().forget(artifact_id);
             return Ok(());
         }

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use http::HeaderValue;
 use plimsoll_wire::http::v1::Accepted;
 use tokio::time::Instant;
 
@@ -37,7 +38,7 @@ pub(crate) struct RecentWrites {
     /// The artifacts by the turn in which each was written last.
     by_turn: BTreeMap<u64, String>,
     turn: u64,
-    last: Option<(EndpointIndex, Instant)>,
+    last: Option<(EndpointIndex, Option<HeaderValue>, Instant)>,
 }
 
 impl RecentWrites {
@@ -85,8 +86,15 @@ impl RecentWrites {
     }
 
     /// Takes note of the node that took a write.
-    pub(crate) fn record_endpoint(&mut self, at: EndpointIndex, now: Instant) {
-        self.last = Some((at, now));
+    pub(crate) fn record_node(&mut self, at: EndpointIndex, node: Option<&HeaderValue>, now: Instant) {
+        self.last = Some((at, node.cloned(), now));
+    }
+
+    /// The only node at an endpoint that can take a batch now: any other one behind a load balancer would need the
+    /// [pause](Self::pause_before).
+    pub(crate) fn node_for_batch(&self, at: EndpointIndex, now: Instant) -> Option<HeaderValue> {
+        let (before, node, when) = self.last.as_ref()?;
+        node.clone().filter(|_| *before == at && now.saturating_duration_since(*when) < DRIFT_MAX)
     }
 
     /// How long to wait before lines that depend on each other's order go to a node. Where another node took the lines
@@ -95,7 +103,7 @@ impl RecentWrites {
     /// is not fenced can be behind.
     pub(crate) fn pause_before(&self, at: EndpointIndex, now: Instant) -> Duration {
         match self.last {
-            Some((before, when)) if before != at => DRIFT_MAX.saturating_sub(now.saturating_duration_since(when)),
+            Some((before, _, when)) if before != at => DRIFT_MAX.saturating_sub(now.saturating_duration_since(when)),
             _ => Duration::ZERO,
         }
     }
@@ -164,7 +172,7 @@ mod tests {
         let (a, b, now) = (EndpointIndex::new(0), EndpointIndex::new(1), Instant::now());
         let mut recent_writes = RecentWrites::default();
         assert_eq!(recent_writes.pause_before(a, now), Duration::ZERO);
-        recent_writes.record_endpoint(a, now);
+        recent_writes.record_node(a, None, now);
         assert_eq!(recent_writes.pause_before(a, now), Duration::ZERO);
         assert_eq!(recent_writes.pause_before(b, now), DRIFT_MAX);
         assert_eq!(

@@ -1,5 +1,6 @@
 //! The client against a node that answers by a script, in paused time.
 
+mod balancer;
 mod batches;
 mod cluster;
 mod failover;

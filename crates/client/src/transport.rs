@@ -1,8 +1,8 @@
 //! One attempt: a request to the endpoint, and the head of its answer.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -40,6 +40,7 @@ pub(crate) struct Transport {
     endpoint: Endpoint,
     pool: Pool<Connector, Body>,
     authorization: Option<HeaderValue>,
+    node: Mutex<Option<HeaderValue>>,
 }
 
 impl Transport {
@@ -48,12 +49,21 @@ impl Transport {
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_CONNECTION_TIMEOUT)
             .build(connector);
-        Self { url: url.into(), endpoint, pool, authorization }
+        Self { url: url.into(), endpoint, pool, authorization, node: Mutex::default() }
     }
 
     /// The endpoint's URL, as it was given.
     pub(crate) const fn url(&self) -> &Arc<str> {
         &self.url
+    }
+
+    /// The node that answered the last request that was free to go to any, unless a request has failed since.
+    pub(crate) fn node(&self) -> Option<HeaderValue> {
+        self.node.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_node(&self, node: Option<HeaderValue>) {
+        *self.node.lock().unwrap_or_else(PoisonError::into_inner) = node;
     }
 
     /// Sends a request; gives the answer's head whatever its status.

@@ -189,6 +189,8 @@ kinds! {
     UnsupportedMediaType = "unsupported-media-type", 415, "The media type is not supported";
     /// The file has no bytes in the requested range.
     RangeOutside = "range-outside", 416, "The range is outside of the file";
+    /// `Plimsoll-Node` names another node. Nothing was done: send the request again, so that the load balancer picks another node.
+    OtherNode = "other-node", 421, "The request is for another node";
     /// A field is missing, unknown, of the wrong type, or breaks a rule; `field` names it.
     InvalidField = "invalid-field", 422, "A field is not valid";
     /// Use a new key for a different request.

@@ -11,7 +11,7 @@ use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use super::extract::PREFER;
 use super::freshness::{REGIONS_MISSING, STALENESS_MS};
-use super::response::REQUEST_ID;
+use super::response::{NODE, REQUEST_ID};
 use crate::config::CorsOrigins;
 
 /// How long a browser may remember what it is allowed.
@@ -38,6 +38,7 @@ pub(crate) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         HeaderName::from_static("plimsoll-consistency"),
         HeaderName::from_static("plimsoll-keep-order"),
         PREFER,
+        NODE,
         REQUEST_ID,
     ];
     let told = [
@@ -56,6 +57,7 @@ pub(crate) fn layer(origins: &CorsOrigins) -> Option<CorsLayer> {
         HeaderName::from_static("upload-length"),
         HeaderName::from_static("upload-offset"),
         header::WWW_AUTHENTICATE,
+        NODE,
         REQUEST_ID,
     ];
     let layer = CorsLayer::new()

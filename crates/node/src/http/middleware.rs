@@ -1,9 +1,9 @@
 //! The middleware around all routes.
 //!
 //! All of it stands around the router, not in layers of it: each of those costs allocations and virtual calls, on a path
-//! that has some microseconds in all. Here a request gets its id, an endless URI is refused, a panic becomes a problem,
-//! the answer is counted and logged, and what is left of the body is read. CORS is a layer, there only where it is
-//! configured; what is answered outside of it gets its headers here.
+//! that has some microseconds in all. Here a request gets its id, an endless URI or a request for another node is refused,
+//! a panic becomes a problem, the answer is counted and logged, and what is left of the body is read. CORS is a
+//! layer, there only where it is configured; what is answered outside of it gets its headers here.
 //!
 //! A request that succeeds is logged at the level `debug` alone, so at the default level it costs no more than finding
 //! that out.
@@ -31,7 +31,7 @@ use tracing::Instrument;
 use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
-use super::response::{PREFERENCE_APPLIED, REQUEST_ID};
+use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::{cors, probes, unread_body};
 use crate::app::App;
 use crate::metrics::RequestMetrics;
@@ -57,6 +57,8 @@ const SLOW: Duration = Duration::from_secs(1);
 /// The state of the middleware.
 struct Observer {
     app: App,
+    /// The id of this node.
+    node: HeaderValue,
     /// The first digits of every id.
     prefix: [u8; 8],
     requests: AtomicU64,
@@ -115,7 +117,13 @@ impl Api {
     pub(crate) fn new(router: Router, shortcuts: Shortcuts, app: App, seed: u64, cors: Option<CorsLayer>) -> Self {
         let mut prefix = [0; 8];
         write_hex(seed >> 32, &mut prefix);
-        Self { router, shortcuts, observer: Arc::new(Observer { app, prefix, requests: AtomicU64::new(0), cors }) }
+        let node = app.projections.identity().node.to_string();
+        let node = HeaderValue::try_from(node).expect("hex digits are allowed in a header");
+        Self {
+            router,
+            shortcuts,
+            observer: Arc::new(Observer { app, node, prefix, requests: AtomicU64::new(0), cors }),
+        }
     }
 
     /// Answers a request, whatever happens.
@@ -135,6 +143,8 @@ impl Api {
             Answer::Refused(foreign_host())
         } else if is_too_long(&request) {
             Answer::Refused(uri_too_long())
+        } else if request.headers().get(NODE).is_some_and(|wanted| wanted != self.observer.node) {
+            Answer::Refused(other_node())
         } else if let Err(error) = named {
             Answer::Refused(error.into_response())
         } else if let Some(ready) = self.fast_path(&request) {
@@ -260,6 +270,7 @@ impl RequestContext {
         if let Some(age) = self.age {
             age.set_headers(took, response.headers_mut());
         }
+        response.headers_mut().insert(NODE, self.observer.node.clone());
         response.headers_mut().insert(REQUEST_ID, self.id);
         if self.observer.app.is_draining() {
             // The next request is to go to another node.
@@ -293,6 +304,12 @@ fn is_too_long<B>(request: &Request<B>) -> bool {
 
 fn uri_too_long() -> Response {
     ApiError::new(Kind::UriTooLong, format!("the path and the query exceed {URI_BYTES_MAX} bytes")).into_response()
+}
+
+/// The connection is closed, because some load balancers pick a node only for each new connection.
+fn other_node() -> Response {
+    let detail = "the request has reached another node than the one that it is for, which may be down";
+    ApiError::new(Kind::OtherNode, detail).header(header::CONNECTION, CLOSE).into_response()
 }
 
 /// Whether a request names a host that is not loopback, in a header or in its URI. A browser always names one.

@@ -14,6 +14,8 @@ pub(crate) const APPLICATION_JSON: HeaderValue = HeaderValue::from_static("appli
 pub(crate) const PREFERENCE_APPLIED: HeaderName = HeaderName::from_static("preference-applied");
 /// Identifies a request, in its response and in the log.
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+/// The id of the node that has responded. In a request, the only node that may serve it.
+pub(crate) const NODE: HeaderName = HeaderName::from_static("plimsoll-node");
 /// How long an event stream may be silent: below the idle timeout of proxies (60 s and less).
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(15);
 

@@ -106,6 +106,18 @@ async fn an_endless_uri_is_a_problem() {
 }
 
 #[tokio::test]
+async fn a_response_names_its_node_and_a_request_for_another_node_is_refused() {
+    let (api, ..) = test_api(&CorsOrigins::None, Arc::default());
+    let health = ask_of(&api, "GET", "/healthz", &[]).await;
+    let node = health.header("plimsoll-node");
+    assert!(health.body.contains(&format!("\"node_id\":\"{node}\"")), "{node}: {}", health.body);
+    assert_eq!(ask_of(&api, "GET", "/healthz", &[("plimsoll-node", node)]).await.status, StatusCode::OK);
+    let refused = ask_of(&api, "GET", "/panic", &[("plimsoll-node", "unknown")]).await;
+    assert_eq!((refused.status, refused.kind()), (StatusCode::MISDIRECTED_REQUEST, Some(Kind::OtherNode)));
+    assert_eq!((refused.header("plimsoll-node"), refused.header("connection")), (node, "close"));
+}
+
+#[tokio::test]
 async fn a_panic_is_a_problem_and_has_an_id() {
     let answer = ask("GET", "/panic", &[("x-request-id", "mine")]).await;
     assert_eq!((answer.status, answer.kind()), (StatusCode::INTERNAL_SERVER_ERROR, Some(Kind::Internal)));
@@ -146,7 +158,7 @@ async fn cors_allows_only_the_configured_origins() {
     let answer = ask_of(&api, "GET", "/nowhere", &preflight[..1]).await;
     let exposed = "accept-ranges,allow,content-disposition,content-range,etag,idempotency-key,location,preference-applied,\
                    plimsoll-regions-missing,plimsoll-staleness-ms,repr-digest,retry-after,upload-length,upload-offset,\
-                   www-authenticate,x-request-id";
+                   www-authenticate,plimsoll-node,x-request-id";
     assert_eq!(answer.header("access-control-expose-headers"), exposed);
     for path in ["/panic", &format!("/healthz?{}", "x".repeat(9_000))] {
         let answer = ask_of(&api, "GET", path, &preflight[..1]).await;
