@@ -1,5 +1,6 @@
 //! Clients whose one URL is a real nginx, which sends each request to the next of three nodes that are 200 ms apart.
 
+mod commands;
 mod positions;
 mod readers;
 

@@ -51,6 +51,7 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.context("cannot start the runtime")?.block_on(async {
                 let client = client_for(command, global, printer.notices())?;
+                let client = if works_across_nodes(command) { client } else { client.sticky() };
                 ask(&client, command, global, printer).await
             })
         }
@@ -75,6 +76,19 @@ fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Resul
         }
         _ => global.client(PATIENCE, notices),
     }
+}
+
+/// Whether each request of a command may go to another node. The other commands build on earlier responses, which a node that lags would
+/// contradict, so they stay with one node behind a load balancer.
+const fn works_across_nodes(command: &DataCommand) -> bool {
+    matches!(
+        command,
+        DataCommand::Watch { .. }
+            | DataCommand::Mirror(_)
+            | DataCommand::Push(_)
+            | DataCommand::Events(_)
+            | DataCommand::Validation(ValidationCommand::Worker(_))
+    )
 }
 
 /// Runs a command that asks a node.

@@ -5,6 +5,7 @@
 
 mod arguments;
 mod backup;
+mod balancer;
 mod bench;
 mod checkout;
 mod cluster;

@@ -4,6 +4,7 @@ use plimsoll_client::RetryPolicy;
 use plimsoll_client::wire::http::v1::BackupPoint;
 use serde_json::json;
 
+use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::Printer;
@@ -19,6 +20,10 @@ pub(super) async fn print(
     for url in urls {
         let client =
             Global { url: vec![url.clone()], ..global.clone() }.client(RetryPolicy::never(), printer.notices())?;
+        // A node that does not answer is named below.
+        if let Err(refusal @ Failure::Config { .. }) = refuse_balancer(&client, "restore --compare").await {
+            return Err(refusal);
+        }
         match client.backup_point().await {
             Ok(running) => {
                 let newer = newer(saved, &running);

@@ -66,6 +66,12 @@ impl<'a> Saver<'a> {
         self.save_facts(first, &mut cursor, &mut facts).await?;
         loop {
             let point = self.client.backup_point().await.map_err(Failure::request("read the node for a backup"))?;
+            // A node of an earlier release also serves requests that are for another one.
+            if point.node_id != first.node_id {
+                let detail =
+                    "another node has answered during the backup: give the URL of one node, not of a load balancer";
+                return Err(anyhow!(detail).into());
+            }
             match self.save_ledger(&point).await {
                 Err(Failure::Request { error, .. }) if is_gone(&error) && pass < PASSES_MAX => pass += 1,
                 tenants => {

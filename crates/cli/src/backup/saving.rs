@@ -197,7 +197,7 @@ async fn report(client: &Client, saved: Saved, printer: &mut Printer) -> Result<
     Ok(pruned.context("the backup is complete, but older ones cannot be removed")?)
 }
 
-/// A client of the first node that is ready: positions in a feed are valid at one node only.
+/// A client of the first node that is ready, also behind a load balancer: the cursors of a backup are valid at one node only.
 async fn one_node(global: &Global, printer: &Printer) -> Result<(Client, BackupPoint), Failure> {
     let all = global.client(RETRY, printer.notices())?;
     let mut urls = all.urls().peekable();
@@ -206,7 +206,10 @@ async fn one_node(global: &Global, printer: &Printer) -> Result<(Client, BackupP
         let client = all.narrowed(|other| other == url).expect("the URL is one of the client's");
         match client.backup_point().await {
             Err(_) if urls.peek().is_some() => {}
-            point => return point.map(|point| (client, point)).map_err(Failure::request("read the node for a backup")),
+            point => {
+                let pinned = point.and_then(|point| Ok((client.at_node(&point.node_id)?, point)));
+                return pinned.map_err(Failure::request("read the node for a backup"));
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use plimsoll_client::{Client, EventQuery};
 use serde_json::Value;
 
 use super::members::ledger_line;
+use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::{Lines, Printer};
 
@@ -79,10 +80,12 @@ pub(crate) async fn run(client: &Client, command: &LedgerCommand, printer: &mut 
             printer.answer(&formed, || format!("formed the ledger {}; all members join it", formed.id))
         }
         LedgerCommand::Recover => {
+            refuse_balancer(client, "ledger recover").await?;
             let formed = client.recover_ledger().await.map_err(Failure::request("recover the ledger"))?;
             printer.answer(&formed, || format!("the ledger continues as {}; the remaining members join it", formed.id))
         }
         LedgerCommand::Verify => {
+            refuse_balancer(client, "ledger verify").await?;
             let found = client.verify_ledger().await.map_err(Failure::request("verify the ledger"))?;
             let LedgerVerification { is_sound, events, digest, folded_digest } = &found;
             printer.answer(&found, || match is_sound {
@@ -100,14 +103,18 @@ pub(crate) async fn run(client: &Client, command: &LedgerCommand, printer: &mut 
                 Some(ledger) => {
                     let voters = ledger.voters.iter().map(|voter| format!("votes: {voter}"));
                     let digest = format!("digest: {}", ledger.digest);
+                    let node = format!("as seen by: {}", status.node_id);
                     let other = ledger.other_id.iter().map(|id| {
                         format!(
                             "this cluster has another ledger, {id}: the two stay separate until you remove one of them"
                         )
                     });
-                    iter::once(ledger_line(ledger)).chain(voters).chain([digest]).chain(other).collect()
+                    iter::once(ledger_line(ledger)).chain(voters).chain([digest, node]).chain(other).collect()
                 }
-                None => Lines::from("this node does not take part in the ledger; its log has the reason".to_owned()),
+                None => Lines::from(format!(
+                    "the node {} does not take part in the ledger; its log has the reason",
+                    status.node_id
+                )),
             })
         }
     }

@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::reports;
+use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
@@ -124,6 +125,7 @@ pub(crate) async fn leave(client: &Client, printer: &mut Printer) -> Result<(), 
     let (Some(url), None) = (urls.next(), urls.next()) else {
         return Err(Failure::Config { detail: "one node leaves at a time: give only its URL, with --url".to_owned() });
     };
+    refuse_balancer(client, "leave").await?;
     client.leave().await.map_err(Failure::request("leave the cluster"))?;
     printer.answer(&json!({"url": url, "left": true}), || {
         format!(

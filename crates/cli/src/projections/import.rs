@@ -66,7 +66,7 @@ pub(crate) async fn import(
     let (client, saved) = match &arguments.resume {
         None => (client.clone(), None),
         Some(file) => {
-            let (narrowed, here) = Origin::ask(client, token).await?;
+            let (narrowed, here) = Origin::ask(client, token, found.as_ref().map(|found| &found.origin)).await?;
             for url in client.urls().filter(|url| narrowed.urls().all(|kept| kept != *url)) {
                 printer.remark(format!("plimsoll: {url} does not respond, and is left out."));
             }

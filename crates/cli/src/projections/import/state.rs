@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 
 use anyhow::Context as _;
-use plimsoll_client::Client;
+use plimsoll_client::{Client, Error};
 use serde::{Deserialize, Serialize};
 
 use super::order::HeldArtifacts;
@@ -30,7 +30,7 @@ pub(super) struct State {
 pub(super) struct Origin {
     /// The node's own name. It belongs to the data directory, so that a node begun anew is another one.
     node_id: String,
-    /// The names of the other nodes that answered when the import began, of a client of several.
+    /// The names of the other nodes that answered when the import began, at other URLs or behind a load balancer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     others: Vec<String>,
     /// The BLAKE3 digest of the token, under the first node's name: the file must not tell the secret.
@@ -79,27 +79,43 @@ impl Default for Position {
 impl Origin {
     /// Asks each node for its name; gives a client of those that answer. One that does not could be any node when it
     /// comes back, so this run leaves it alone.
-    pub(super) async fn ask(client: &Client, token: Option<&str>) -> Result<(Client, Self), Failure> {
+    ///
+    /// A load balancer shows only some of its nodes. One node of `began` among them proves that it is the same cluster.
+    pub(super) async fn ask(
+        client: &Client,
+        token: Option<&str>,
+        began: Option<&Self>,
+    ) -> Result<(Client, Self), Failure> {
         let unanswered = || Failure::request("ask the node for its name");
-        // It waits until one answers, as any request does.
-        let answered = client.health().await.map_err(unanswered())?.node_id;
-        if client.urls().count() == 1 {
-            return Ok((client.clone(), Self::new(vec![answered], token)));
+        let client = Self::answering(client).await.map_err(unanswered())?;
+        let is_known = |node_id: &String| began.is_some_and(|began| began.node_ids().any(|known| known == node_id));
+        let mut node_ids = Vec::new();
+        for at_url in client.urls().filter_map(|url| client.narrowed(|other| other == url)) {
+            let found = at_url.node_ids().await.map_err(unanswered())?;
+            match found.iter().find(|node_id| is_known(node_id)) {
+                Some(known) => node_ids.push(known.clone()),
+                None => node_ids.extend(found),
+            }
         }
-        let (mut urls, mut node_ids) = (Vec::new(), Vec::new());
-        let mut silent = None;
+        Ok((client, Self::new(node_ids, token)))
+    }
+
+    async fn answering(client: &Client) -> Result<Client, Error> {
+        if client.urls().count() == 1 {
+            return Ok(client.clone());
+        }
+        // It waits until one answers, as any request does.
+        client.health().await?;
+        let (mut urls, mut silent) = (Vec::new(), None);
         for (url, health) in client.nodes().await {
             match health {
-                Ok(health) => {
-                    urls.push(url);
-                    node_ids.push(health.node_id);
-                }
+                Ok(_) => urls.push(url),
                 Err(error) => silent = Some(error),
             }
         }
         match (client.narrowed(|url| urls.iter().any(|kept| kept == url)), silent) {
-            (None, Some(error)) => Err(unanswered()(error)),
-            (narrowed, _) => Ok((narrowed.unwrap_or_else(|| client.clone()), Self::new(node_ids, token))),
+            (None, Some(error)) => Err(error),
+            (narrowed, _) => Ok(narrowed.unwrap_or_else(|| client.clone())),
         }
     }
 
