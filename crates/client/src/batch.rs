@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{Stream, stream};
-use http::header::{ACCEPT, CONTENT_TYPE};
+use http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use plimsoll_wire::http::v1::{BatchBody, BatchLine, NewTransition};
 use plimsoll_wire::problem::{Kind, Problem};
@@ -199,6 +199,8 @@ impl Client {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
         headers.insert(ACCEPT, HeaderValue::from_static("application/x-ndjson, application/problem+json"));
+        // With it the node reads the body before it answers, as nginx needs.
+        headers.insert(CONTENT_LENGTH, body.len().into());
         if gaps == Gaps::HoldBack {
             headers.insert("plimsoll-keep-order", HeaderValue::from_static("true"));
         }

@@ -1,7 +1,7 @@
 //! What the routes of all products share. It names no product: [`crate::routes`] mounts them.
 //!
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
-//! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler.
+//! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler. [`read_ahead`]: one before a handler that streams.
 //! - [`access`], [`rate_limits`], [`body_memory`], [`concurrency_limits`]: who may send a request, and how much it may hold.
 //! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`probes`]: health checks and metrics.
@@ -22,6 +22,7 @@ pub(crate) mod middleware;
 pub(crate) mod page;
 pub(crate) mod probes;
 pub(crate) mod rate_limits;
+pub(crate) mod read_ahead;
 pub(crate) mod remote_server;
 pub(crate) mod response;
 pub(crate) mod search_text;

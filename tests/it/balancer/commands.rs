@@ -6,8 +6,9 @@ use std::fs;
 
 use plimsoll_tests::balancer::Balancer;
 use plimsoll_tests::cli::{self, Run, run, run_with, text};
-use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::BACKUP_TOKEN;
+use plimsoll_tests::cluster::{BOUND, until};
+use plimsoll_tests::machine::not_run;
+use plimsoll_tests::node::{BACKUP_TOKEN, Client, Start};
 use serde_json::{Value, json};
 
 use super::balanced;
@@ -132,4 +133,19 @@ fn a_command_does_not_mix_the_answers_of_nodes_that_differ() {
     nodes.converged();
     nodes.kill(1);
     assert_eq!(succeeds(run(&balancer.url, &["history", "spec", "--limit", "1", "--all"])).lines().len(), 1);
+}
+
+#[test]
+fn a_batch_whose_body_arrives_in_pieces_gets_through_nginx_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Start::on(folder.path()).start().unwrap();
+    let started = Balancer::start(std::slice::from_ref(&node.url));
+    let Ok(balancer) = started.map_err(|why| not_run("a batch behind nginx", &why)) else { return };
+    // Blanks make the body longer than the buffers of the connections, and leave the node little to do.
+    let line = |number| format!("{}{}\n", transition("spec", &format!("t-{number}"), "open"), " ".repeat(4_000));
+    let body: String = (0..2_000).map(line).collect();
+    let ndjson = [("content-type", "application/x-ndjson")];
+    let client = Client::new(&balancer.url, BOUND);
+    let answer = client.send("POST", "/projections/transitions/batch", &ndjson, body.as_bytes()).unwrap();
+    assert_eq!(answer.text.matches("\"status\":201").count(), 2_000, "{:?}", answer.text.lines().last());
 }

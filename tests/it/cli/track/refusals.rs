@@ -1,6 +1,6 @@
 //! What `track` says if a node does not take the time of a transition.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::process::Command;
 use std::thread;
@@ -29,15 +29,16 @@ fn refusing_node(refusal: Value) -> String {
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
     thread::spawn(move || {
         for mut stream in listener.incoming().map_while(Result::ok) {
-            let mut lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let mut reader = BufReader::new(&stream);
+            let mut lines = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
             let request = lines.next().unwrap_or_default();
-            let (status, body, last_line) = match request.split(' ').nth(1).unwrap_or_default() {
-                "/projections/transitions/batch" => (200, json!({"status": refusal["status"], "body": refusal}), "0"),
-                path if path.contains("retired=") => (400, problem(400, "bad-request", "retired"), ""),
-                _ => (404, problem(404, "no-such-route", ""), ""),
+            let (status, body) = match request.split(' ').nth(1).unwrap_or_default() {
+                "/projections/transitions/batch" => (200, json!({"status": refusal["status"], "body": refusal})),
+                path if path.contains("retired=") => (400, problem(400, "bad-request", "retired")),
+                _ => (404, problem(404, "no-such-route", "")),
             };
-            // The last chunk of a body, or the end of a head.
-            let _ = lines.find(|line| line == last_line).filter(|line| !line.is_empty()).and_then(|_| lines.next());
+            let length = lines.filter_map(|line| line.strip_prefix("content-length: ")?.parse().ok()).last();
+            let _ = reader.read_exact(&mut vec![0; length.unwrap_or_default()]);
             let _ = writeln!(stream, "HTTP/1.1 {status} \r\nconnection: close\r\n\r\n{body}");
         }
     });
