@@ -16,6 +16,7 @@ use crate::call::{Call, Client, decode, unexpected};
 use crate::endpoint::{projection_path, push_query};
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Error, Outcome};
+use crate::route::Route;
 use crate::transport::header_value;
 
 /// Options for reading the version of an artifact.
@@ -259,17 +260,21 @@ impl Client {
         };
         let is_ambiguous = error.outcome() == Outcome::Unknown
             && matches!(error.kind(), Some(Kind::NotProjected | Kind::ProjectionMoved));
-        if is_ambiguous && self.staying_on(&route).is_gone(route.at, artifact_id).await {
+        if is_ambiguous && self.is_retired(&route, artifact_id).await {
             self.shared().recent_writes().forget(artifact_id);
             return Ok(());
         }
         Err(error)
     }
 
-    async fn is_gone(&self, at: EndpointIndex, artifact_id: &str) -> bool {
+    async fn is_retired(&self, route: &Route, artifact_id: &str) -> bool {
         let Ok(call) = cursor_call(artifact_id, None, Duration::ZERO) else { return false };
-        let cursor = self.call(&Call { only: Some(at), ..call }).await;
-        cursor.is_err_and(|error| error.kind() == Some(Kind::NotProjected))
+        let cursor = self.staying_on(route).call(&Call { only: Some(route.at), ..call }).await;
+        // A node of an earlier release names neither itself nor the version of a retirement.
+        let is_earlier = route.node().is_none();
+        cursor.is_err_and(|error| {
+            error.retired_version().is_some() || (is_earlier && error.kind() == Some(Kind::NotProjected))
+        })
     }
 
     /// Whether the process serves, and which it is.

@@ -14,6 +14,7 @@ use plimsoll_wire::http::v1::Accepted;
 use tokio::time::Instant;
 
 use crate::endpoint_choice::EndpointIndex;
+use crate::versions::is_older;
 
 /// The artifacts remembered: those written last. Some 600 KB at most.
 pub(crate) const REMEMBERED_MAX: usize = 1_024;
@@ -45,7 +46,8 @@ impl RecentWrites {
     /// A transition was accepted now.
     pub(crate) fn accepted(&mut self, answer: &Accepted) {
         let before = self.forget(&answer.artifact_id).map(|written| written.committed_version);
-        let committed_version = before.max(Some(answer.committed_version.clone())).unwrap_or_default();
+        let newer = before.filter(|before| is_older(&answer.committed_version, before));
+        let committed_version = newer.unwrap_or_else(|| answer.committed_version.clone());
         self.keep(answer, Written { transition_id: answer.transition_id.clone(), committed_version });
     }
 
@@ -54,7 +56,7 @@ impl RecentWrites {
         match self.forget(&answer.artifact_id) {
             None => self.accepted(answer),
             Some(mut written) => {
-                if written.committed_version < answer.committed_version {
+                if !is_older(&answer.committed_version, &written.committed_version) {
                     written.committed_version.clone_from(&answer.committed_version);
                 }
                 self.keep(answer, written);
@@ -113,16 +115,20 @@ impl RecentWrites {
 mod tests {
     use super::*;
 
-    fn answer(artifact_id: &str, transition_id: &str, committed_version: &str) -> Accepted {
-        let [artifact_id, transition_id, committed_version] =
-            [artifact_id, transition_id, committed_version].map(str::to_owned);
+    fn version(second: &str) -> String {
+        format!("2026-04-22T18:04:0{second}.000000000+00:00/00c0ffee00c0ffee/9f86d081884c7d65")
+    }
+
+    fn answer(artifact_id: &str, transition_id: &str, second: &str) -> Accepted {
+        let ([artifact_id, transition_id], committed_version) =
+            ([artifact_id, transition_id].map(str::to_owned), version(second));
         Accepted { artifact_id, transition_id, committed_version, updated_at: String::new(), superseded: false }
     }
 
     fn check(recent_writes: &RecentWrites, artifact_id: &str, expected: Option<(&str, &str)>) {
         let written = recent_writes.written(artifact_id);
-        let written = written.map(|written| (written.transition_id.as_str(), written.committed_version.as_str()));
-        assert_eq!(written, expected);
+        let written = written.map(|written| (written.transition_id.as_str(), written.committed_version.clone()));
+        assert_eq!(written, expected.map(|(transition_id, second)| (transition_id, version(second))));
     }
 
     #[test]

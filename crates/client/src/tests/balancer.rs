@@ -7,6 +7,8 @@ use plimsoll_wire::problem::Kind;
 use serde_json::json;
 use tokio::time::Instant;
 
+use plimsoll_wire::problem::{Problem, ProblemDocument};
+
 use super::node::{Node, Reply};
 use super::{TOKEN, accepted, cursor, transition};
 use crate::recent_writes::DRIFT_MAX;
@@ -84,10 +86,15 @@ async fn a_read_of_own_writes_goes_to_the_node_that_has_waited_for_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_with_a_version_is_retried_and_checked_only_at_its_first_node() {
-    let gone = || of("a", Reply::problem(Kind::NotProjected));
-    let balancer = Node::new([refused_by("a"), Reply::Drop, refused_by("b"), gone(), refused_by("b"), gone()]);
-    balancer.client().delete("spec/login", Some(TOKEN)).await.unwrap();
-    assert_eq!(wanted(&balancer), ["unknown", "a", "a", "a", "a", "a"]);
+    for retired_version in [Some(TOKEN.to_owned()), None] {
+        let is_retired = retired_version.is_some();
+        let document = json!(ProblemDocument { problem: Problem::new(Kind::NotProjected, ""), retired_version });
+        let gone = || of("a", Reply::json(404, &document));
+        let balancer = Node::new([refused_by("a"), Reply::Drop, refused_by("b"), gone(), refused_by("b"), gone()]);
+        let deleted = balancer.client().delete("spec/login", Some(TOKEN)).await;
+        assert_eq!(deleted.is_ok(), is_retired, "a node that has never received it has not retired it");
+        assert_eq!(wanted(&balancer), ["unknown", "a", "a", "a", "a", "a"]);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,23 +19,15 @@ mod submitting;
 mod tests;
 mod transition;
 
-use axum::extract::Request;
-use axum::routing::post;
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
+use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::App;
-use crate::http::read_ahead::read_ahead;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    let (schemas, paths, _): UtoipaMethodRouter<App> = routes!(batch::post_batch);
-    let post_batch = |app: App, request: Request| async move {
-        let request = read_ahead(&app, request).await;
-        batch::post_batch(app, request).await
-    };
     OpenApiRouter::new()
         .routes(routes!(transition::post_transition))
-        .routes((schemas, paths, post(post_batch)))
+        .routes(routes!(batch::post_batch))
         .routes(routes!(listing::list_projections))
         .routes(routes!(listing::list_statuses))
         .routes(routes!(changes::get_changes))

@@ -36,6 +36,7 @@ use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfBatch;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, NoQuery, acknowledgements, check_media_type, keeps_order, unreadable};
+use crate::http::read_ahead::read_ahead;
 
 /// A line as it was read.
 type Line = Result<Submission, ApiError>;
@@ -72,7 +73,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
     ),
 )]
 pub(super) async fn post_batch(app: App, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
+    let (head, body) = read_ahead(&app, request).await.into_parts();
     let (tenant, author) = app.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
