@@ -103,6 +103,17 @@ impl Disk {
         stopped.expect("a file system can be stopped");
     }
 
+    /// Makes every write to the file system wait, until the result is dropped.
+    ///
+    /// # Panics
+    /// If it cannot be frozen.
+    #[must_use]
+    pub fn freeze(&self) -> Frozen<'_> {
+        let frozen = command("xfs_io", &["-x", "-c", "freeze", &self.mount_point().to_string_lossy()]);
+        frozen.expect("a file system can be frozen");
+        Frozen(self)
+    }
+
     fn filler(&self) -> PathBuf {
         self.mount_point().join("filler")
     }
@@ -170,6 +181,16 @@ impl Disk {
         fs::remove_file(self.filler()).expect("it was filled");
         // Or the file is there again after a power cut.
         fs::File::open(self.mount_point()).and_then(|folder| folder.sync_all()).expect("the disk works");
+    }
+}
+
+/// A disk that hangs. Drop it before its node: a process that waits for it cannot be killed.
+#[derive(Debug)]
+pub struct Frozen<'a>(&'a Disk);
+
+impl Drop for Frozen<'_> {
+    fn drop(&mut self) {
+        let _ = command("xfs_io", &["-x", "-c", "thaw", &self.0.mount_point().to_string_lossy()]);
     }
 }
 

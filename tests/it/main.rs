@@ -22,6 +22,7 @@ mod fuzz;
 mod golden;
 mod grpc;
 mod history;
+mod hung_disk;
 mod layering;
 mod order;
 mod overview;

@@ -29,7 +29,7 @@ use crate::reports::sources::Sources;
 use crate::routes;
 use crate::tasks::background::{
     Background, start_announcements, start_forges, start_indexes, start_packages, start_reports, start_repositories,
-    start_validation, watch_disk,
+    start_validation,
 };
 use crate::tasks::connections::ServerTask;
 use crate::tasks::ledger::{self, Peers};
@@ -179,7 +179,7 @@ fn start_maintenance(
         background.spawn(purging::run(projections.clone(), cluster.cloned(), Arc::clone(clock), retention));
     }
     if matches!(writing, Writing::Threads) {
-        background.spawn(watch_disk(projections.clone()));
+        background.spawn(projections.clone().watch_disk());
     }
     background
 }

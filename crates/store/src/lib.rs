@@ -17,6 +17,7 @@ pub mod format;
 pub mod ledger;
 pub mod options;
 pub mod projection;
+mod stopwatch;
 
 pub use plimsoll_wire::record::v1::{StoredIdentity, StoredUsage};
 pub use projection::{ARTIFACT_REFS_MAX, Accepted, Cursor, Progress};

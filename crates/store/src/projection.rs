@@ -33,7 +33,6 @@ pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
 mod restored;
 pub(crate) mod shared;
-mod stopwatch;
 
 pub use anti_entropy::RangeSummary;
 pub use bookmark::{Bookmark, NotABookmark, Portable};

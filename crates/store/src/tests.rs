@@ -28,6 +28,7 @@ mod engine_recovery;
 mod faults;
 mod feed;
 mod formats;
+mod hangs;
 mod histories;
 mod hooked;
 mod invariants;

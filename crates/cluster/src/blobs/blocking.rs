@@ -1,19 +1,41 @@
-//! Keeps disk I/O off the threads of the async runtime.
+//! Keeps disk I/O off the threads of the async runtime, and limits the wait for a disk that hangs.
 
 use std::io;
+use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::blobs::Blobs;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// A disk hangs if it takes longer for one step with one file. A large file is read and synced in many steps.
+pub(super) const STEP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Whether the runtime is single-threaded, as in a simulation. I/O then runs inline, because another thread would not be deterministic.
 pub(super) fn is_one_thread() -> bool {
     Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread
 }
 
+pub(super) fn disk_hangs() -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, "it does not respond")
+}
+
+/// Waits for one step of the disk. After a timeout the step may still take effect.
+pub(super) async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(STEP_TIME_MAX, step).await.unwrap_or_else(|_| Err(disk_hangs()))
+}
+
+/// Runs one step with one file on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    in_time(without_deadline(work)).await
+}
+
+/// The same for background work on many files, which takes as long as it takes.
+pub(super) async fn without_deadline<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     if is_one_thread() {

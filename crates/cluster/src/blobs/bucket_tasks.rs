@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_store::blobs::Blobs;
 use tokio::time::{Instant, sleep};
 
-use super::blocking::{blocking, on_disk};
+use super::blocking::{on_disk, without_deadline};
 use super::bucket::{Bucket, BucketError};
 use super::garbage_collection::collect_bucket;
 use super::{BlobError, BlobStore, RecentUploads};
@@ -127,7 +127,7 @@ impl BlobStore {
     /// Evicts the oldest blobs that are in the bucket, if the cache is too large or the disk is short of space.
     async fn evict(&self, bucket: &Bucket, consensus: &Consensus, bytes_max: u64) -> Result<(), BlobError> {
         let blobs = self.blobs.clone();
-        let over = blocking(move || blobs.over(bytes_max)).await?;
+        let over = without_deadline(move || blobs.over(bytes_max)).await?;
         for (tenant, digest) in over {
             let known = consensus.ledger().blob(&tenant, &digest).map_err(BucketError::from)?;
             if let Some(blob) = known

@@ -12,7 +12,7 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use tokio::time::{Instant, sleep};
 
 use super::BlobStore;
-use super::blocking::blocking;
+use super::blocking::without_deadline;
 use super::bucket::{Bucket, BucketError};
 use crate::consensus::Consensus;
 
@@ -36,7 +36,7 @@ impl BlobStore {
                 .inspect_err(|error| tracing::warn!(%error, "cannot read which files were deleted"));
             for (tenant, _) in tenants.unwrap_or_default() {
                 let (blobs, of) = (self.blobs.clone(), tenant.clone());
-                if let Err(error) = blocking(move || blobs.remove_dropped(&of)).await {
+                if let Err(error) = without_deadline(move || blobs.remove_dropped(&of)).await {
                     tracing::warn!(%tenant, %error, "cannot remove deleted files from the disk");
                 }
             }

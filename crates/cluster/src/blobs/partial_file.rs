@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::blobs::pieces::PieceHashes;
 use tokio::sync::{Mutex as AsyncMutex, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
+use super::blocking::{STEP_TIME_MAX, disk_hangs};
 use crate::mutex::lock;
+
+/// An attempt whose source is silent ends sooner, so a file that has not grown for this long is on a disk that hangs.
+const PAUSE_MAX: Duration = STEP_TIME_MAX.saturating_add(Duration::from_secs(15));
 
 /// The state that all concurrent requests for a missing blob share.
 #[derive(Default)]
@@ -75,18 +80,16 @@ impl BytesWritten {
 
     /// Waits until all bytes before `offset` are written.
     pub(super) async fn up_to(&mut self, offset: u64) -> io::Result<()> {
-        let written = self.0.wait_for(|written| *written >= offset).await;
         let broken = |_| io::Error::new(io::ErrorKind::UnexpectedEof, "the bytes did not come whole from elsewhere");
-        written.map(drop).map_err(broken)
+        while *self.0.borrow_and_update() < offset {
+            timeout(PAUSE_MAX, self.0.changed()).await.map_err(|_| disk_hangs())?.map_err(broken)?;
+        }
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use tokio::time::timeout;
-
     use super::*;
 
     #[tokio::test(start_paused = true)]
@@ -103,5 +106,20 @@ mod tests {
         drop(sender);
         written.up_to(10).await.unwrap();
         assert!(written.up_to(11).await.is_err(), "no more will come");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_waits_for_a_file_that_grows_slowly_and_not_for_one_that_stands_still() {
+        let (sender, receiver) = watch::channel(0);
+        let mut written = BytesWritten(receiver);
+        let growing = async {
+            for length in 1..=3 {
+                tokio::time::sleep(STEP_TIME_MAX).await;
+                sender.send_replace(length);
+            }
+        };
+        tokio::join!(growing, written.up_to(3)).1.unwrap();
+        let waited = timeout(PAUSE_MAX * 2, written.up_to(4)).await.expect("the wait ends");
+        assert_eq!(waited.unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 }

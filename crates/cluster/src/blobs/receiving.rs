@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
-use super::blocking::is_one_thread;
+use super::blocking::{in_time, is_one_thread};
 use super::partial_file::Fetch;
 use crate::net::link::{FrameReader, LinkError};
 
@@ -79,7 +79,7 @@ impl Receiving {
     }
 
     pub async fn write(&mut self, bytes: Bytes) -> io::Result<()> {
-        if self.pieces.send(Piece::Bytes(bytes)).await.is_ok() {
+        if self.send(Piece::Bytes(bytes)).await? {
             return Ok(());
         }
         let ended = (&mut self.writing).await.map_err(io::Error::other)?;
@@ -97,10 +97,15 @@ impl Receiving {
     }
 
     async fn end(self, digest: Option<Digest>) -> io::Result<Blob> {
-        // If this fails, the thread has ended, and its error is returned below.
-        let _ = self.pieces.send(Piece::End(digest)).await;
-        let blob = self.writing.await.map_err(io::Error::other)??;
+        // If the thread has ended, its error is returned below.
+        self.send(Piece::End(digest)).await?;
+        let blob = in_time(async { self.writing.await.map_err(io::Error::other)? }).await?;
         blob.ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+    }
+
+    /// Returns `false` if the thread has ended.
+    async fn send(&self, piece: Piece) -> io::Result<bool> {
+        in_time(async { Ok(self.pieces.send(piece).await.is_ok()) }).await
     }
 }
 

@@ -7,7 +7,7 @@ use plimsoll_domain::ledger::packages::Blob;
 use plimsoll_store::ledger::LedgerError;
 use tokio::time::sleep;
 
-use super::blocking::blocking;
+use super::blocking::without_deadline;
 use super::{BlobStore, placement};
 use crate::consensus::Consensus;
 
@@ -63,7 +63,8 @@ impl BlobStore {
                 let owned: Vec<Blob> = blobs?.into_iter().filter(|blob| self.is_owner(blob)).collect();
                 let (blobs, of) = (self.blobs.clone(), tenant.clone());
                 let is_missing = move |blob: &Blob| !matches!(blobs.is_here(&of, blob), Ok(true));
-                let missing = blocking(move || Ok(owned.into_iter().filter(is_missing).collect::<Vec<_>>())).await;
+                let missing =
+                    without_deadline(move || Ok(owned.into_iter().filter(is_missing).collect::<Vec<_>>())).await;
                 for blob in missing.unwrap_or_default() {
                     let is_here = self.fetch(&tenant, &blob).await.is_ok();
                     fetched += u64::from(is_here);

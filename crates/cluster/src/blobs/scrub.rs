@@ -16,7 +16,7 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::BlobStore;
-use super::blocking::{blocking, on_disk};
+use super::blocking::{blocking, on_disk, without_deadline};
 use super::garbage_collection::{hours_before, strays_before};
 use super::piece_reader::{check_whole, quarantine};
 use crate::consensus::Consensus;
@@ -78,7 +78,7 @@ impl BlobStore {
                 false => UnixNanos::new(0),
             };
             let wanted = Due { checked_before: hours_before(SCRUB_AFTER_DAYS * 24, now), strays_before };
-            let due = blocking(move || blobs.due(wanted, FILES_AT_ONCE)).await?;
+            let due = without_deadline(move || blobs.due(wanted, FILES_AT_ONCE)).await?;
             for (tenant, digest) in &due {
                 match consensus.ledger().blob(tenant, digest)? {
                     Some(blob) => drop(self.verify_and_repair(tenant, &blob, PAUSE_PER_KIB).await),

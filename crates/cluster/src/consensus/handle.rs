@@ -187,6 +187,16 @@ impl Consensus {
         }
     }
 
+    /// Whether the disk of the local replica hangs. The replica can be read, but falls behind.
+    pub fn disk_hangs(&self) -> bool {
+        self.shared.disk.hangs()
+    }
+
+    /// Waits until that is so.
+    pub async fn disk_hung(&self) {
+        self.shared.disk.hung().await;
+    }
+
     /// The local replica.
     pub fn ledger(&self) -> &Ledger {
         self.shared.ledger()

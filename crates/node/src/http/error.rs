@@ -81,7 +81,7 @@ impl From<Invalid> for ApiError {
 pub(crate) const OPERATOR_RETRY: Duration = Duration::from_secs(30);
 
 /// How long where the store helps itself, which it tries every second.
-const STORE_RETRY: Duration = Duration::from_secs(2);
+pub(crate) const STORE_RETRY: Duration = Duration::from_secs(2);
 
 /// A time that is up to this far ahead is taken for a difference of clocks, and beyond for a mistake.
 const AHEAD_RETRIED_MAX: Duration = Duration::from_secs(60);

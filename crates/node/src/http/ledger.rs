@@ -20,7 +20,7 @@ use utoipa::openapi::{ObjectBuilder, Required, Type};
 use super::access::{Caller, Scope};
 use super::body_memory::BodyReservation;
 use super::concurrency_limits::Permit;
-use super::error::{ApiError, OPERATOR_RETRY};
+use super::error::{ApiError, OPERATOR_RETRY, STORE_RETRY};
 use super::extract::{
     BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json, read_up_to,
     wants_latest,
@@ -40,6 +40,21 @@ pub(crate) fn ledger_of(app: &App) -> Result<&Consensus, ApiError> {
         let detail = "this node does not take part in the ledger: see its log";
         ApiError::new(Kind::NotReady, detail).retry_after(OPERATOR_RETRY)
     })
+}
+
+/// The problem for a request that cannot be answered while the disk of the ledger hangs. It leaves open whether anything was stored.
+pub(crate) fn disk_hangs() -> ApiError {
+    ApiError::new(Kind::StorageFailed, "the disk of the ledger hangs on this node").retry_after(STORE_RETRY)
+}
+
+/// Waits for work that has no deadline of its own, unless the disk of the ledger hangs.
+pub(crate) async fn unless_disk_hangs<T>(ledger: &Consensus, work: impl Future<Output = T>) -> Result<T, ApiError> {
+    // The disk comes first, so that no more work is queued for it.
+    tokio::select! {
+        biased;
+        () = ledger.disk_hung() => Err(disk_hangs()),
+        done = work => Ok(done),
+    }
 }
 
 /// The staleness of the local copy, as a header.
@@ -80,7 +95,10 @@ impl Reading {
     pub(crate) async fn begin(app: &App, headers: &HeaderMap) -> Result<Self, ApiError> {
         let caller = app.authorize(headers, Scope::Read)?;
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
-        let has_caught_up = ledger.prepare_read(wants_latest).await?;
+        let has_caught_up = match ledger.prepare_read(wants_latest).await {
+            Err(SubmitError::NoMajority) if ledger.disk_hangs() => return Err(disk_hangs()),
+            prepared => prepared?,
+        };
         Ok(Self::of(ledger, caller, if has_caught_up { HeaderValue::from_static("0") } else { age_of(ledger) }))
     }
 

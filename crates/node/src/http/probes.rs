@@ -122,7 +122,11 @@ pub(crate) fn unready(app: &App) -> Option<Kind> {
 
 /// Why this node has no part in the ledger any more, if it had one.
 fn ledger_trouble(app: &App) -> Option<String> {
-    let state = app.ledger.as_ref()?.state();
+    let ledger = app.ledger.as_ref()?;
+    if ledger.disk_hangs() {
+        return Some("the disk of the ledger hangs".to_owned());
+    }
+    let state = ledger.state();
     let is_out = matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged);
     is_out.then(|| format!("the ledger is {state}"))
 }

@@ -3,7 +3,6 @@
 use std::cell::LazyCell;
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
 
 use plimsoll_cluster::blobs::{BlobStore, Bucket};
 use plimsoll_cluster::cluster::Cluster;
@@ -12,13 +11,11 @@ use plimsoll_cluster::net::Connector;
 use plimsoll_dial::https::Https;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::blobs::Blobs;
-use plimsoll_store::error::StoreFailure;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::http::v1::SourceKind;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use crate::announcements::announcer::announcers;
 use crate::app::App;
@@ -197,27 +194,6 @@ pub(crate) fn start_indexes(background: &mut Background, projections: &Projectio
     let indexes = Indexes::default();
     background.spawn(Arc::clone(&indexes.artifacts).follow(projections.clone()));
     indexes
-}
-
-const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Logs when the disk hangs, which the blocked writer cannot do itself.
-pub(crate) async fn watch_disk(projections: Projections) {
-    let mut was_hanging = false;
-    loop {
-        sleep(DISK_CHECK_INTERVAL).await;
-        // The store logs other failures itself.
-        let hangs = projections.progress().failure.is_none() && projections.failure() == Some(StoreFailure::Stuck);
-        match (was_hanging, hangs) {
-            (false, true) => tracing::error!(
-                seconds = projections.busy().as_secs(),
-                "the disk, or the storage engine, hangs: writes are refused"
-            ),
-            (true, false) => tracing::info!("the disk responds again"),
-            _ => {}
-        }
-        was_hanging = hangs;
-    }
 }
 
 #[cfg(test)]

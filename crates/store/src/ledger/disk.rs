@@ -17,6 +17,7 @@ use tokio::time::sleep;
 use super::{Ledger, LedgerError, LedgerWriter};
 use crate::engine::block_on;
 use crate::options::FreeBytes;
+use crate::stopwatch::{BUSY_MAX, Stopwatch};
 
 /// Room that is left: an engine needs some for its own files. Other data of a node is refused before, at `reserve_mib`.
 const RESERVE_BYTES: u64 = 16 << 20;
@@ -56,6 +57,7 @@ pub struct LedgerDisk {
     ledger: Ledger,
     log_kept: u64,
     free_bytes: FreeBytes,
+    busy: Arc<Stopwatch>,
 }
 
 impl fmt::Debug for LedgerDisk {
@@ -79,8 +81,15 @@ impl LedgerDisk {
         let ledger = writer.ledger().clone();
         let (noted, ahead) = watch::channel(None);
         let open = Open { writer, ahead: noted };
-        let work = LedgerWork { open: Some(open), queue, unanswered: Vec::new(), free_bytes: Arc::clone(&free_bytes) };
-        (Self { jobs, ahead, ledger, log_kept: Self::LOG_KEPT, free_bytes }, work)
+        let busy = Arc::default();
+        let work = LedgerWork {
+            open: Some(open),
+            queue,
+            unanswered: Vec::new(),
+            free_bytes: Arc::clone(&free_bytes),
+            busy: Arc::clone(&busy),
+        };
+        (Self { jobs, ahead, ledger, log_kept: Self::LOG_KEPT, free_bytes, busy }, work)
     }
 
     #[must_use]
@@ -92,6 +101,18 @@ impl LedgerDisk {
     /// Whether there is room to write more. A full disk would end the writer's work for good, so that waits before it comes to that.
     pub fn has_room(&self) -> bool {
         has_room(&self.free_bytes)
+    }
+
+    /// Whether one job or one sync is taking too long. Jobs wait all the same: Raft must know the outcome of each.
+    pub fn hangs(&self) -> bool {
+        self.busy.elapsed() >= BUSY_MAX
+    }
+
+    /// Waits until the disk [hangs](LedgerDisk::hangs).
+    pub async fn hung(&self) {
+        while !self.hangs() {
+            sleep(BUSY_MAX.saturating_sub(self.busy.elapsed())).await;
+        }
     }
 
     pub const fn log_kept(&self) -> u64 {
@@ -173,6 +194,8 @@ pub struct LedgerWork {
     /// The requests that wait for the next sync.
     unanswered: Vec<Done>,
     free_bytes: FreeBytes,
+    /// Never runs across an `await`, so a simulation does not see real time through it.
+    busy: Arc<Stopwatch>,
 }
 
 impl fmt::Debug for LedgerWork {
@@ -216,7 +239,10 @@ impl LedgerWork {
             }
             let Job { work, durability, done } = job;
             let written = match &mut self.open {
-                Some(open) => work(&mut open.writer),
+                Some(open) => {
+                    let _busy = self.busy.begin();
+                    work(&mut open.writer)
+                }
                 None => Err(LedgerError::Closed),
             };
             if let Err(error @ LedgerError::Engine(_)) = &written {
@@ -243,7 +269,10 @@ impl LedgerWork {
 
     fn sync(&mut self) {
         let synced = match &self.open {
-            Some(open) => open.writer.sync().inspect(|()| open.ahead.send_modify(|ahead| *ahead = None)),
+            Some(open) => {
+                let _busy = self.busy.begin();
+                open.writer.sync().inspect(|()| open.ahead.send_modify(|ahead| *ahead = None))
+            }
             None => Err(LedgerError::Closed),
         };
         if let Err(error) = &synced {

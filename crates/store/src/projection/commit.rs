@@ -12,6 +12,7 @@ pub(crate) mod key_filter;
 pub(crate) mod losing_contents;
 mod peer_facts;
 mod purge;
+pub(crate) mod reply;
 pub(crate) mod request;
 pub(crate) mod staging;
 mod syncer;

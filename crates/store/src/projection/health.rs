@@ -9,19 +9,37 @@ use plimsoll_wire::record::v1;
 use crate::error::{Fence, ReadError, StoreFailure};
 use crate::projection::layout;
 use crate::projection::projections::Projections;
+use crate::stopwatch::BUSY_MAX;
 
-/// A disk that has been at one write for longer hangs.
-const BUSY_MAX: Duration = Duration::from_secs(8);
+const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Projections {
     /// Why the store refuses writes now, if it does: it has failed, or its disk hangs.
     pub fn failure(&self) -> Option<StoreFailure> {
-        let hangs = || (self.busy() > BUSY_MAX).then_some(StoreFailure::Stuck);
-        self.progress().failure.or_else(hangs)
+        self.progress().failure
+    }
+
+    /// Tells all waiters when the disk hangs, which the blocked writer cannot do itself, and takes that back when the disk responds. It
+    /// never ends. A writer that runs as tasks does not need it.
+    pub async fn watch_disk(self) {
+        loop {
+            tokio::time::sleep(DISK_CHECK_INTERVAL).await;
+            let busy = self.busy();
+            let hangs = busy > BUSY_MAX;
+            // The writer logs other failures itself, and reopening an engine may take long.
+            if !self.shared.set_hanging(hangs) || self.shared.failure().is_some() {
+                continue;
+            }
+            if hangs {
+                tracing::error!(seconds = busy.as_secs(), "the disk, or the storage engine, hangs: writes are refused");
+            } else {
+                tracing::info!("the disk responds again");
+            }
+        }
     }
 
     /// How long the disk has been at one write or one sync: nothing, while it rests.
-    pub fn busy(&self) -> Duration {
+    fn busy(&self) -> Duration {
         self.shared.writing.elapsed().max(self.shared.syncing.elapsed())
     }
 

@@ -22,6 +22,7 @@ use crate::format::{self, Format, FormatError};
 use crate::options::Options;
 use crate::projection::commit::committer::Committer;
 use crate::projection::commit::held_back::Series;
+use crate::projection::commit::reply::{Reply, unless_hanging};
 use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
 use crate::projection::commit::writer::{QUEUE_REQUESTS_MAX, Writer};
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
@@ -167,7 +168,7 @@ impl Projections {
     pub(crate) async fn write_durably(&self, work: Work) -> Result<(), WriteError> {
         let outcomes = self.write(work, WhenFull::Wait).await?;
         outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
-        match self.progress().failure {
+        match self.shared.failure() {
             Some(failure) => Err(WriteError::Failed(failure)),
             None => Ok(()),
         }
@@ -175,10 +176,10 @@ impl Projections {
 
     pub(crate) async fn write(&self, work: Work, when_full: WhenFull) -> Result<Vec<Outcome>, WriteError> {
         let reply = self.send(work, when_full).await?;
-        reply.await.map_err(|_| WriteError::Failed(self.shared.failure().unwrap_or(StoreFailure::Closed)))
+        reply.outcomes(&self.shared).await.map_err(WriteError::Failed)
     }
 
-    async fn send(&self, work: Work, when_full: WhenFull) -> Result<oneshot::Receiver<Vec<Outcome>>, WriteError> {
+    async fn send(&self, work: Work, when_full: WhenFull) -> Result<Reply, WriteError> {
         if let Some(fence) = self.fence().filter(|_| work.is_of_a_client()) {
             return Err(WriteError::Fenced(fence));
         }
@@ -186,6 +187,11 @@ impl Projections {
             self.failure().filter(|failure| work.is_of_a_client() && *failure != StoreFailure::Closed)
         {
             return Err(WriteError::Unavailable(failure));
+        }
+        let hangs = self.shared.hangs.subscribe();
+        let mut patience = (!work.outwaits_a_hang()).then(|| hangs.clone());
+        if patience.is_some() && *hangs.borrow() {
+            return Err(WriteError::Unavailable(StoreFailure::Stuck));
         }
         let bytes = u32::try_from(work.bytes().min(QUEUE_BYTES_MAX)).expect("64 MiB fit 32 bits");
         let full = || WriteError::Overloaded { retry_after: OVERLOADED_RETRY };
@@ -199,14 +205,15 @@ impl Projections {
                     mpsc::error::TrySendError::Closed(()) => closed(),
                 })?,
             ),
-            WhenFull::Wait => (
-                queue_bytes.acquire_many_owned(bytes).await.map_err(|_| closed())?,
-                self.queue.reserve().await.map_err(|_| closed())?,
-            ),
+            WhenFull::Wait => {
+                let room =
+                    async { queue_bytes.acquire_many_owned(bytes).await.ok().zip(self.queue.reserve().await.ok()) };
+                unless_hanging(patience.as_mut(), room).await.map_err(WriteError::Unavailable)?.ok_or_else(closed)?
+            }
         };
         let (reply, outcomes) = oneshot::channel();
-        slot.send(Request { work, reply, room });
-        Ok(outcomes)
+        slot.send(Request { work, reply, room, hangs });
+        Ok(Reply { outcomes, patience })
     }
 
     /// The cursor of an artifact, if it is projected here. From memory, where it was read or written lately.
@@ -407,7 +414,7 @@ where
 /// Transitions that were handed to the writer.
 #[derive(Debug)]
 pub struct Enqueued {
-    reply: oneshot::Receiver<Vec<Outcome>>,
+    reply: Reply,
     writes: usize,
     shared: Arc<Shared>,
 }
@@ -415,10 +422,9 @@ pub struct Enqueued {
 impl Enqueued {
     /// Their outcomes, in order, once each is durable or refused.
     pub async fn outcomes(self) -> Vec<Outcome> {
-        let failure = || self.shared.failure().unwrap_or(StoreFailure::Closed);
-        match self.reply.await {
+        match self.reply.outcomes(&self.shared).await {
             Ok(outcomes) => outcomes,
-            Err(_) => (0..self.writes).map(|_| Err(WriteError::Failed(failure()))).collect(),
+            Err(failure) => (0..self.writes).map(|_| Err(WriteError::Failed(failure))).collect(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
-use std::sync::RwLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::StoredIdentity;
@@ -10,7 +10,7 @@ use tokio::sync::{Notify, watch};
 use crate::error::{Fence, StoreFailure};
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
 use crate::projection::range_fingerprints::RangeFingerprints;
-use crate::projection::stopwatch::Stopwatch;
+use crate::stopwatch::Stopwatch;
 
 /// Waiters for one artifact share a notifier with a thousandth of all others: a spurious wake-up costs one cache lookup.
 const NOTIFIERS: usize = 1_024;
@@ -88,6 +88,10 @@ pub(crate) struct Shared {
     pub(crate) writing: Stopwatch,
     /// The time that the syncer spends on groups.
     pub(crate) syncing: Stopwatch,
+    /// Whether one of the two has taken too long. Only [`Shared::set_hanging`] changes it.
+    pub(crate) hangs: watch::Sender<bool>,
+    /// Why the engine must not be written to. A disk that hangs is no such reason: its writer goes on when the disk does.
+    failure: Mutex<Option<StoreFailure>>,
 }
 
 impl std::fmt::Debug for Shared {
@@ -118,6 +122,8 @@ impl Shared {
             has_late_tombstone: AtomicBool::new(false),
             writing: Stopwatch::default(),
             syncing: Stopwatch::default(),
+            hangs: watch::Sender::new(false),
+            failure: Mutex::default(),
         }
     }
 
@@ -136,23 +142,38 @@ impl Shared {
 
     /// Ends all waiting. A store that has failed stays so when it is closed.
     pub(crate) fn fail(&self, failure: StoreFailure) {
-        self.progress.send_if_modified(|progress| {
-            let is_news = progress.failure.is_none_or(|known| known != failure && failure != StoreFailure::Closed);
-            if is_news {
-                progress.failure = Some(failure);
-            }
-            is_news
-        });
-        self.notifiers.iter().for_each(Notify::notify_waiters);
+        let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = known.filter(|_| failure == StoreFailure::Closed).or(Some(failure));
+        self.publish_failure(*known);
     }
 
     /// The store takes writes again.
     pub(crate) fn recover(&self) {
-        self.progress.send_modify(|progress| progress.failure = None);
+        let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = None;
+        self.publish_failure(*known);
     }
 
+    /// Ends all waiting as a failure does, or takes that back. Returns whether the state has changed.
+    pub(crate) fn set_hanging(&self, hangs: bool) -> bool {
+        let known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_news = self.hangs.send_if_modified(|before| std::mem::replace(before, hangs) != hangs);
+        if is_news {
+            self.publish_failure(*known);
+        }
+        is_news
+    }
+
+    /// The caller holds the lock of `failure`, so changes are published in their order.
+    fn publish_failure(&self, of_engine: Option<StoreFailure>) {
+        let failure = of_engine.or(self.hangs.borrow().then_some(StoreFailure::Stuck));
+        self.progress.send_if_modified(|progress| std::mem::replace(&mut progress.failure, failure) != failure);
+        self.notifiers.iter().for_each(Notify::notify_waiters);
+    }
+
+    /// The failure of the engine. That in [`Progress`] is also set while the disk hangs.
     pub(crate) fn failure(&self) -> Option<StoreFailure> {
-        self.progress.borrow().failure
+        *self.failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn purged_until(&self) -> UnixNanos {

@@ -26,7 +26,7 @@ use crate::http::documented_problems::OfEvents;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, accepted, any_text, parameters, preferred_wait};
 use crate::http::freshness::STALENESS_MS;
-use crate::http::ledger::{Reading, age_of, ledger_of};
+use crate::http::ledger::{Reading, age_of, disk_hangs, ledger_of};
 use crate::http::page::Limit;
 use crate::http::response::{HEARTBEAT, event_stream};
 use crate::metrics::Open;
@@ -296,6 +296,7 @@ impl Reader {
         let _permit = self.app.requests.limits.waits.acquire_as(&self.caller)?;
         let _counted = self.app.metrics.waiter();
         let deadline = Instant::now() + patience;
+        let ledger = ledger_of(&self.app)?;
         loop {
             self.progress.borrow_and_update();
             let page = self.look().await?;
@@ -307,6 +308,7 @@ impl Reader {
                 biased;
                 () = stopped(&mut self.stopping) => return Ok(page),
                 moved = self.progress.changed() => if moved.is_err() { return Ok(page) },
+                () = ledger.disk_hung() => return Err(disk_hangs()),
                 () = sleep_until(deadline) => return Ok(page),
             }
         }
@@ -352,6 +354,9 @@ fn stream_of(reader: Reader, headers: &HeaderMap) -> Result<Response, ApiError> 
     if *reader.stopping.borrow() {
         return Err(ApiError::stopping());
     }
+    if reader.ledger()?.disk_hangs() {
+        return Err(disk_hangs());
+    }
     let revoked = reader.app.access.revoked(headers);
     let follower = Follower {
         _permit: reader.app.requests.limits.event_streams.acquire_as(&reader.caller)?,
@@ -389,10 +394,12 @@ impl Follower {
                 self.heartbeat = Instant::now() + HEARTBEAT;
                 return Ok(Some(text));
             }
+            let ledger = ledger_of(&self.reader.app)?;
             tokio::select! {
                 biased;
                 () = stopped(&mut self.reader.stopping) => return Ok(None),
                 moved = self.reader.progress.changed() => if moved.is_err() { return Ok(None) },
+                () = ledger.disk_hung() => return Ok(None),
                 () = sleep_until(self.heartbeat) => {}
             }
         }

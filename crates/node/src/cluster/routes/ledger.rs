@@ -10,7 +10,7 @@ use crate::app::App;
 use crate::http::documented_problems::{OfForming, OfLedgerRead, OfRecovery};
 use crate::http::error::{ApiError, OPERATOR_RETRY};
 use crate::http::extract::{NoQuery, Operator};
-use crate::http::ledger::{ELECTION_RETRY, ledger_of};
+use crate::http::ledger::{ELECTION_RETRY, ledger_of, unless_disk_hangs};
 use crate::http::response::json;
 
 /// Form the ledger of the cluster
@@ -29,7 +29,7 @@ pub(super) async fn post_ledger(app: App, _: Operator, _: NoQuery) -> Result<Res
         let detail = "the node has not reached all members yet, and all have to agree";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY));
     }
-    let id = ledger.form().await?.to_string();
+    let id = unless_disk_hangs(ledger, ledger.form()).await??.to_string();
     Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
 }
 
@@ -59,7 +59,8 @@ impl From<FormError> for ApiError {
     responses((status = 201, description = "The new ledger.", body = LedgerFormed), OfRecovery),
 )]
 pub(super) async fn post_recovery(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
-    let id = ledger_of(&app)?.recover().await?.to_string();
+    let ledger = ledger_of(&app)?;
+    let id = unless_disk_hangs(ledger, ledger.recover()).await??.to_string();
     Ok((StatusCode::CREATED, json(&LedgerFormed { id })).into_response())
 }
 
@@ -89,7 +90,8 @@ impl From<RecoverError> for ApiError {
     responses((status = 200, description = "The result.", body = LedgerVerification), OfLedgerRead),
 )]
 pub(super) async fn get_verification(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
-    let verified = ledger_of(&app)?.verify().await?;
+    let ledger = ledger_of(&app)?;
+    let verified = unless_disk_hangs(ledger, ledger.verify()).await??;
     Ok(json(&LedgerVerification {
         is_sound: verified.kept == verified.folded,
         events: verified.events,

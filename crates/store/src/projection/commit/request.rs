@@ -5,7 +5,7 @@ use plimsoll_domain::projection::{Expectation, Fact, Projection, Submission, Tok
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredFact};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
 use crate::error::{StoreFailure, WriteError};
 use crate::projection::commit::held_back::Series;
@@ -88,6 +88,8 @@ pub(crate) struct Request {
     pub(crate) reply: oneshot::Sender<Vec<Outcome>>,
     /// Room in the queue, given back when the request is answered.
     pub(crate) room: OwnedSemaphorePermit,
+    /// Whether the disk hangs, last seen before the request was queued.
+    pub(crate) hangs: watch::Receiver<bool>,
 }
 
 pub(crate) enum Work {
@@ -117,6 +119,11 @@ impl Work {
     /// Whether it is a client's, and kept out by a fence.
     pub(crate) const fn is_of_a_client(&self) -> bool {
         matches!(self, Self::Submit(..) | Self::Retire(..))
+    }
+
+    /// Whether its sender waits for a disk that hangs. The feed of a peer does: no client waits for it, and it goes on when the disk does.
+    pub(crate) const fn outwaits_a_hang(&self) -> bool {
+        matches!(self, Self::Receive(_))
     }
 
     /// Whether it writes rows without advancing the sequence.
@@ -166,6 +173,12 @@ impl Work {
 }
 
 impl Request {
+    /// Whether it is a client's, and the disk has hung while it waited. The client has gone on at another node by now, and a stamp from
+    /// this late would put the write after the client's later ones.
+    pub(super) fn is_given_up(&self) -> bool {
+        self.work.is_of_a_client() && self.hangs.has_changed().unwrap_or(false)
+    }
+
     /// Answers that nothing was stored. The caller may be gone.
     pub(super) fn refuse(self, failure: StoreFailure) {
         if let Work::Submit(_, _, Some(series)) = &self.work {

@@ -103,6 +103,8 @@ impl Syncer {
 
     /// Recovers a failed engine, or checks the health of a working one.
     fn probe(&mut self) {
+        let shared = Arc::clone(&self.shared);
+        let _syncing = shared.syncing.begin();
         let since = self.tried.map_or(Duration::MAX, |tried| tried.elapsed());
         if let Some(failure) = self.shared.failure() {
             // Reopening disturbs readers, so repeated failures back off exponentially.

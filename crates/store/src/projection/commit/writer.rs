@@ -131,6 +131,8 @@ impl Writer {
 
     /// Takes one step with what is rebuilt after a start, and writes a checkpoint if one is due.
     fn work_between_groups(&mut self) {
+        let shared = Arc::clone(&self.shared);
+        let _writing = shared.writing.begin();
         self.update_fingerprints(CheckpointWhen::Due);
         if !self.committer.filter.is_loading() {
             return;
@@ -185,13 +187,16 @@ impl Writer {
     }
 
     /// Decides and commits a group, to be synced. While the store refuses writes it answers at once.
-    fn write(&mut self, requests: Vec<Request>) -> Option<Committed> {
+    fn write(&mut self, mut requests: Vec<Request>) -> Option<Committed> {
         let disk = Arc::clone(&self.committer.disk);
         let _write_lock = disk.write_lock();
         if let Some(failure) = self.shared.failure() {
             requests.into_iter().for_each(|request| request.refuse(failure));
             return None;
         }
+        requests
+            .extract_if(.., |request| request.is_given_up())
+            .for_each(|request| request.refuse(StoreFailure::Stuck));
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         let room = self.room();
@@ -213,7 +218,7 @@ impl Writer {
 
 impl Decided {
     fn by(group: &mut Group<'_>, request: Request) -> Self {
-        let Request { work, reply, room } = request;
+        let Request { work, reply, room, .. } = request;
         let outcomes = match work {
             Work::Submit(tenant, posts, None) => posts.into_iter().map(|post| group.submit(&tenant, post)).collect(),
             Work::Submit(tenant, posts, Some(series)) => {

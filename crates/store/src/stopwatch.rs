@@ -3,6 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+/// A disk that has been at one write for longer hangs.
+pub(crate) const BUSY_MAX: Duration = Duration::from_secs(8);
+
 /// Times one operation at a time; any thread can read it.
 #[derive(Debug)]
 pub(crate) struct Stopwatch {
