@@ -33,6 +33,7 @@ mod power;
 mod process;
 mod proxy;
 mod shortages;
+mod slow_readers;
 mod tidy;
 mod uploads;
 mod validation;

@@ -30,6 +30,8 @@ use crate::http::body_memory::BodyMemory;
 use crate::http::concurrency_limits::ConcurrencyLimits;
 use crate::http::error::ApiError;
 use crate::http::rate_limits::RateLimits;
+use crate::http::response_memory::ResponseMemory;
+use crate::http::turns::AllTurns;
 use crate::metrics::Metrics;
 use crate::packages::PackageOptions;
 use crate::packages::file_quota::FileQuota;
@@ -100,6 +102,8 @@ pub(crate) struct Inner {
 pub(crate) struct RequestState {
     pub(crate) limits: ConcurrencyLimits,
     pub(crate) body_memory: BodyMemory,
+    pub(crate) response_memory: ResponseMemory,
+    pub(crate) turns: AllTurns,
     pub(crate) comparison_cache: ComparisonCache,
     pub(crate) merge_times: MergeTimes,
     pub(crate) upload_leases: UploadLeases,

@@ -79,12 +79,13 @@ pub(super) fn routes() -> impl Iterator<Item = (Method, String)> {
 
 /// Sends a page, or the stream of its versions.
 async fn show(console: Arc<Console>, view: View, head: Parts) -> Response {
-    let visit = Visit::new(console, view, &head);
-    if accepted(&head.headers).first().is_some_and(|range| range == "text/event-stream") {
+    let visit = Visit::new(Arc::clone(&console), view, &head);
+    let response = if accepted(&head.headers).first().is_some_and(|range| range == "text/event-stream") {
         live::follow(visit).await
     } else {
         visit.respond().await
-    }
+    };
+    Visit::new(console, view, &head).count(&head, response)
 }
 
 async fn protect(mut response: Response) -> Response {

@@ -4,6 +4,7 @@
 //! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler. [`read_ahead`]: one before a handler that streams.
 //! - [`access`], [`rate_limits`], [`body_memory`], [`concurrency_limits`]: who may send a request, and how much it may hold.
 //! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
+//! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks and metrics.
 //! - [`remote_server`]: requests that the node itself sends.
 
@@ -16,7 +17,7 @@ pub(crate) mod error;
 pub(crate) mod extract;
 pub(crate) mod freshness;
 pub mod https;
-mod idle_connections;
+pub(crate) mod idle_connections;
 pub(crate) mod ledger;
 pub(crate) mod middleware;
 pub(crate) mod page;
@@ -25,9 +26,11 @@ pub(crate) mod rate_limits;
 pub(crate) mod read_ahead;
 pub(crate) mod remote_server;
 pub(crate) mod response;
+pub(crate) mod response_memory;
 pub(crate) mod search_text;
 pub(crate) mod server;
 pub(crate) mod tagged_reads;
 #[cfg(test)]
 mod tests;
+pub(crate) mod turns;
 pub(crate) mod unread_body;

@@ -254,6 +254,14 @@ impl Metrics {
         .value(body_bytes);
     }
 
+    pub(crate) fn render_response_memory(text: &mut String, bytes: usize, evictions: u64) {
+        let help =
+            "Memory used by responses that clients have yet to read, at most 128 MiB. Small responses are not counted.";
+        gauge(text, "plimsoll_response_memory_bytes", help).value(bytes);
+        let help = "Connections of slow readers that were closed because other responses needed their memory.";
+        counter(text, "plimsoll_response_evictions_total", help).value(evictions);
+    }
+
     /// Appends how far the index from pull requests to artifacts is behind.
     pub(crate) fn render_index_lag(text: &mut String, facts: u64) {
         let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";

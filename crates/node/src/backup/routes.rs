@@ -26,6 +26,7 @@ use utoipa_axum::routes;
 
 use super::last_backup;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::documented_problems::{OfBackup, OfBackupReport};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};
@@ -51,13 +52,13 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 }
 
 /// A caller with the scope `backup`.
-struct BackupReader;
+struct BackupReader(Caller);
 
 impl FromRequestParts<App> for BackupReader {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
-        app.access.authorize_backup(&head.headers).map(|_| Self)
+        app.access.authorize_backup(&head.headers).map(Self)
     }
 }
 
@@ -150,10 +151,11 @@ parameters! {
 )]
 async fn get_backup_facts(
     app: App,
-    _: BackupReader,
+    BackupReader(caller): BackupReader,
     Query((FactsAtPoint { position: end }, AfterCursor { after: sequence })): Query<(FactsAtPoint, AfterCursor)>,
 ) -> Result<Response, ApiError> {
-    let page = app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true).await?;
+    let read = || app.projections.facts(Position { sequence, ..end }, PAGE_BYTES, |_, _| true);
+    let page = app.requests.turns.backups.run(&caller, read).await??;
     let page = page.filter(|_| app.projections.knows(end)).ok_or_else(|| {
         ApiError::new(
             Kind::PositionGone,
@@ -252,7 +254,7 @@ parameters! {
 )]
 async fn get_backup_piece(
     app: App,
-    _: BackupReader,
+    BackupReader(caller): BackupReader,
     Query(Piece { tenant, digest, offset }): Query<Piece>,
 ) -> Result<Response, ApiError> {
     let blob = ledger_of(&app)?.ledger().blob(&tenant, &digest)?.ok_or_else(files_dropped)?;
@@ -260,12 +262,15 @@ async fn get_backup_piece(
         return Err(not_found("offset"));
     }
     // It is read whole, so that a damaged piece is a problem document and not a broken connection.
-    let mut reader = blobs_of(&app)?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
-    let mut piece = Vec::new();
-    while let Some(part) = reader.next().await? {
-        piece.extend_from_slice(&part);
-    }
-    Ok(binary(piece))
+    let read = || async {
+        let mut reader = blobs_of(&app)?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
+        let mut piece = Vec::new();
+        while let Some(part) = reader.next().await? {
+            piece.extend_from_slice(&part);
+        }
+        Ok(binary(piece))
+    };
+    app.requests.turns.backups.run(&caller, read).await?
 }
 
 /// Report a verified backup

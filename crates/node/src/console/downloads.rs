@@ -47,5 +47,5 @@ async fn pass_on(mut visit: Visit, head: &Parts, url: Url) -> Response {
         Ok(_) => visit.api.send(url).await,
         Err(error) => Err(error.problem),
     };
-    response.unwrap_or_else(|problem| visit.refuse(&problem))
+    response.map_or_else(|problem| visit.refuse(&problem), |response| visit.count(head, response))
 }

@@ -25,6 +25,8 @@ use super::view::View;
 use super::{links, session};
 use crate::http::access::Caller;
 use crate::http::error::ApiError;
+use crate::http::idle_connections::Activity;
+use crate::http::response_memory::{Recipient, WhenFull};
 
 /// If the data takes longer, the frame is sent ahead of it, and says that it is loading.
 const LOADING_AFTER: Duration = Duration::from_millis(300);
@@ -54,10 +56,25 @@ impl Visit {
 
     /// Authorizes the visit, and counts it as one request against the rate limit.
     pub(super) fn admit(&self) -> Result<Caller, ApiError> {
-        let console = &self.api.console;
-        let caller = console.sessions.authorize_projections(&self.api.headers)?;
-        console.app.rate_limits.check(&caller)?;
+        let caller = self.caller()?;
+        self.api.console.app.rate_limits.check(&caller)?;
         Ok(caller)
+    }
+
+    fn caller(&self) -> Result<Caller, ApiError> {
+        self.api.console.sessions.authorize_projections(&self.api.headers)
+    }
+
+    /// Counts the memory of a response. The middleware knows neither the tenant of a session nor the size of a compressed page.
+    pub(super) fn count(&self, head: &Parts, response: Response) -> Response {
+        let connection = || head.extensions.get::<Arc<Activity>>().cloned().unwrap_or_default();
+        let recipient = || Recipient::new(self.caller().ok(), connection());
+        let counted = self.api.console.app.requests.response_memory.count(response, WhenFull::Refuse, recipient);
+        counted.unwrap_or_else(|error| {
+            let mut refusal = self.refuse(&error.problem);
+            refusal.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+            refusal
+        })
     }
 
     pub(super) async fn respond(self) -> Response {
@@ -106,7 +123,10 @@ impl Visit {
 
     async fn page(&self, context: &Context) -> Page {
         let version = self.artifact_version().await;
-        let page = Box::pin(self.view.page(context)).await.unwrap_or_else(|problem| self.page_of(&problem));
+        let render = || Box::pin(self.view.page(context));
+        let page = async { self.api.console.app.requests.turns.console.run(&self.caller()?, render).await };
+        let page =
+            page.await.unwrap_or_else(|error| Err(error.problem)).unwrap_or_else(|problem| self.page_of(&problem));
         let main = html! { (page.main) @if let Some(version) = version { span hidden data-version=(version) {} } };
         Page { main, ..page }
     }
@@ -114,9 +134,7 @@ impl Visit {
     /// On the page of an artifact, its version at this node.
     async fn artifact_version(&self) -> Option<Token> {
         let id = ArtifactId::parse(self.query.get("id").filter(|_| self.view == View::Artifact)?).ok()?;
-        let console = &self.api.console;
-        let caller = console.sessions.authorize_projections(&self.api.headers).ok()?;
-        Some(console.app.projections.version(&caller.tenant, &id).await.ok()??.token)
+        Some(self.api.console.app.projections.version(&self.caller().ok()?.tenant, &id).await.ok()??.token)
     }
 
     /// Whether the browser shows a newer version of the artifact than this node has. Behind a load balancer, a page and its stream come
@@ -124,8 +142,7 @@ impl Visit {
     pub(super) async fn is_behind_browser(&self) -> bool {
         let Some(shown) = self.query.get("shown").and_then(|text| Token::parse(text).ok()) else { return false };
         // A visitor whose token was removed gets the form to sign in.
-        let may_read = self.api.console.sessions.authorize_projections(&self.api.headers).is_ok();
-        may_read && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
+        self.caller().is_ok() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
     }
 
     fn page_of(&self, problem: &Problem) -> Page {

@@ -356,8 +356,8 @@ impl Access {
     }
 
     /// Authorizes a request that reads the data of all tenants.
-    pub(crate) fn authorize_backup(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        self.token_with(headers, BACKUP).map(drop)
+    pub(crate) fn authorize_backup(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+        self.token_with(headers, BACKUP).map(|token| Caller::with_token(&token.tenant))
     }
 
     /// Authorizes a request for the metrics. They are open while no token has their scope.

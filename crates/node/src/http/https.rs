@@ -191,6 +191,19 @@ impl AsyncWrite for Secured {
         ready!(self.poll_ready(context))?.poll_write(context, bytes)
     }
 
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_ready(context))?.poll_write_vectored(context, slices)
+    }
+
+    /// Otherwise the HTTP library copies each response into a buffer of the connection, which no budget counts and which never shrinks.
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.poll_ready(context))?.poll_flush(context)
     }

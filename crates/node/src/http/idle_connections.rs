@@ -7,14 +7,15 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::Notify;
 use tokio::time::{self, Instant, Sleep};
 
 use crate::platform::Stream;
@@ -47,6 +48,9 @@ pub(crate) struct Activity {
     is_answering: AtomicBool,
     /// Heads that came and writes that were made.
     signs: AtomicU64,
+    /// Since when the client has not taken what the node has to write.
+    held_up: Mutex<Option<Instant>>,
+    closing: Notify,
 }
 
 impl Activity {
@@ -62,8 +66,27 @@ impl Activity {
         self.signs.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// For how long a write has been waiting for the client, if one is.
+    pub(crate) fn held_up_for(&self) -> Option<Duration> {
+        self.held_up.lock().unwrap_or_else(PoisonError::into_inner).map(|since| since.elapsed())
+    }
+
+    /// Has the connection given up, with whatever is not written yet.
+    pub(crate) fn close(&self) {
+        self.closing.notify_one();
+    }
+
     /// Ends when the connection is to be given up.
     pub(crate) async fn lost(&self) {
+        // The order does not matter: both have the same effect.
+        tokio::select! {
+            biased;
+            () = self.closing.notified() => {}
+            () = self.silent() => {}
+        }
+    }
+
+    async fn silent(&self) {
         time::sleep(FIRST_HEAD_MAX).await;
         if !self.asked.load(Ordering::Relaxed) {
             return;
@@ -198,7 +221,10 @@ impl MonitoredStream {
     }
 
     fn count(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
-        self.is_held_up = written.is_pending();
+        if self.is_held_up != written.is_pending() {
+            self.is_held_up = written.is_pending();
+            *self.activity.held_up.lock().unwrap_or_else(PoisonError::into_inner) = self.is_held_up.then(Instant::now);
+        }
         if written.is_ready() {
             self.activity.sign();
             self.written = Some(Instant::now());

@@ -2,8 +2,9 @@
 //!
 //! All of it stands around the router, not in layers of it: each of those costs allocations and virtual calls, on a path
 //! that has some microseconds in all. Here a request gets its id, an endless URI or a request for another node is refused,
-//! a panic becomes a problem, the answer is counted and logged, and what is left of the body is read. CORS is a
-//! layer, there only where it is configured; what is answered outside of it gets its headers here.
+//! a panic becomes a problem, a large answer takes its memory from the budget, the answer is counted and logged, and what is
+//! left of the body is read. CORS is a layer, there only where it is configured; what is answered outside of it gets its
+//! headers here.
 //!
 //! A request that succeeds is logged at the level `debug` alone, so at the default level it costs no more than finding
 //! that out.
@@ -31,7 +32,9 @@ use tracing::Instrument;
 use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
+use super::idle_connections::Activity;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
+use super::response_memory::{Recipient, WhenFull};
 use super::{cors, probes, unread_body};
 use crate::app::App;
 use crate::metrics::RequestMetrics;
@@ -110,6 +113,8 @@ pub(crate) struct Api {
     router: Router,
     shortcuts: Shortcuts,
     observer: Arc<Observer>,
+    /// The connection that the requests come by. Handlers find it among the extensions of a request.
+    connection: Arc<Activity>,
 }
 
 impl Api {
@@ -119,11 +124,13 @@ impl Api {
         write_hex(seed >> 32, &mut prefix);
         let node = app.projections.identity().node.to_string();
         let node = HeaderValue::try_from(node).expect("hex digits are allowed in a header");
-        Self {
-            router,
-            shortcuts,
-            observer: Arc::new(Observer { app, node, prefix, requests: AtomicU64::new(0), cors }),
-        }
+        let observer = Arc::new(Observer { app, node, prefix, requests: AtomicU64::new(0), cors });
+        Self { router, shortcuts, observer, connection: Arc::default() }
+    }
+
+    /// The API for the requests of one connection.
+    pub(crate) fn on(&self, connection: Arc<Activity>) -> Self {
+        Self { connection, ..self.clone() }
     }
 
     /// Answers a request, whatever happens.
@@ -138,7 +145,7 @@ impl Api {
             request.uri_mut().clone_from(uri);
         }
         let context = RequestContext::of(&request, &self.observer);
-        let (request, leftover) = unread_body::watch(request);
+        let (mut request, leftover) = unread_body::watch(request);
         let answer = if is_foreign {
             Answer::Refused(foreign_host())
         } else if is_too_long(&request) {
@@ -146,21 +153,26 @@ impl Api {
         } else if request.headers().get(NODE).is_some_and(|wanted| wanted != self.observer.node) {
             Answer::Refused(other_node())
         } else if let Err(error) = named {
-            Answer::Refused(error.into_response())
+            Answer::Refused(error)
         } else if let Some(ready) = self.fast_path(&request) {
             Answer::Ready(ready)
         } else {
-            Answer::OfTheRouter(self.router.clone().call(request).instrument(context.span()))
+            let client = Client::of(&request, &self.connection);
+            request.extensions_mut().insert(Arc::clone(&self.connection));
+            Answer::OfTheRouter(self.router.clone().call(request).instrument(context.span()), client)
         };
         async move {
             let answered = match answer {
-                Answer::Refused(refusal) => Ok(Ok(context.with_cors_headers(refusal).await)),
+                Answer::Refused(refusal) => Ok(Err(refusal)),
                 Answer::Ready(ready) => ready.map(Ok),
-                Answer::OfTheRouter(answer) => AssertUnwindSafe(answer).catch_unwind().await,
+                Answer::OfTheRouter(answer, client) => {
+                    let answered = AssertUnwindSafe(answer).catch_unwind().await;
+                    answered.map(|Ok(response)| client.count(&context.observer.app, response))
+                }
             };
             let response = match answered {
                 Ok(Ok(response)) => response,
-
+                Ok(Err(refusal)) => context.with_cors_headers(refusal.into_response()).await,
                 Err(panic) => context.with_cors_headers(context.panicked(panic.as_ref())).await,
             };
             let response = context.answered(response);
@@ -198,9 +210,36 @@ impl Api {
 
 /// Where the answer to a request comes from.
 enum Answer<F> {
-    Refused(Response),
+    Refused(ApiError),
     Ready(std::thread::Result<Response>),
-    OfTheRouter(F),
+    OfTheRouter(F, Client),
+}
+
+/// What is kept of a request to count the memory of its response. The token is looked up only if that is large.
+struct Client {
+    authorization: Option<HeaderValue>,
+    connection: Arc<Activity>,
+    when_full: WhenFull,
+}
+
+impl Client {
+    fn of<B>(request: &Request<B>, connection: &Arc<Activity>) -> Self {
+        let path = request.uri().path();
+        // The metrics must tell of an overload.
+        let may_refuse = (request.method() == Method::GET || path == POSTED_READ) && !probes::is_probe(path);
+        Self {
+            authorization: request.headers().get(header::AUTHORIZATION).cloned(),
+            connection: Arc::clone(connection),
+            when_full: if may_refuse { WhenFull::Refuse } else { WhenFull::Send },
+        }
+    }
+
+    fn count(self, app: &App, response: Response) -> Result<Response, ApiError> {
+        app.requests.response_memory.count(response, self.when_full, || {
+            let headers = self.authorization.into_iter().map(|value| (header::AUTHORIZATION, value)).collect();
+            Recipient::new(app.access.authenticate(&headers).ok(), self.connection)
+        })
+    }
 }
 
 /// The data of a request for its response headers, metrics and log line.
@@ -302,14 +341,14 @@ fn is_too_long<B>(request: &Request<B>) -> bool {
     request.uri().path_and_query().is_some_and(|path| path.as_str().len() > URI_BYTES_MAX)
 }
 
-fn uri_too_long() -> Response {
-    ApiError::new(Kind::UriTooLong, format!("the path and the query exceed {URI_BYTES_MAX} bytes")).into_response()
+fn uri_too_long() -> ApiError {
+    ApiError::new(Kind::UriTooLong, format!("the path and the query exceed {URI_BYTES_MAX} bytes"))
 }
 
 /// The connection is closed, because some load balancers pick a node only for each new connection.
-fn other_node() -> Response {
+fn other_node() -> ApiError {
     let detail = "the request has reached another node than the one that it is for, which may be down";
-    ApiError::new(Kind::OtherNode, detail).header(header::CONNECTION, CLOSE).into_response()
+    ApiError::new(Kind::OtherNode, detail).header(header::CONNECTION, CLOSE)
 }
 
 /// Whether a request names a host that is not loopback, in a header or in its URI. A browser always names one.
@@ -329,9 +368,9 @@ fn is_loopback(authority: &str) -> bool {
     last_label.eq_ignore_ascii_case("localhost") || host.parse::<Ipv4Addr>().is_ok_and(|address| address.is_loopback())
 }
 
-fn foreign_host() -> Response {
+fn foreign_host() -> ApiError {
     let detail = "this node serves its own machine only: the host of a request must be localhost or a loopback address";
-    ApiError::new(Kind::Forbidden, detail).into_response()
+    ApiError::new(Kind::Forbidden, detail)
 }
 
 /// Answers where no route is.

@@ -79,9 +79,9 @@ async fn pause(error: &io::Error) {
 impl Server {
     fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + 'static {
         let open = self.app.metrics.connection();
-        let api = self.api.clone();
         let mut stopping = self.app.stopping.clone();
         let activity = Arc::new(Activity::default());
+        let api = self.api.on(Arc::clone(&activity));
         let asked = Arc::clone(&activity);
         let service = service_fn(move |request: Request<Incoming>| {
             let (request, answering) = asked.asked(request);

@@ -1,6 +1,7 @@
 //! Tests of what every request passes, and of connections, over streams in memory and simulated time.
 
 mod leftovers;
+mod slow_readers;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -13,6 +13,8 @@ pub(crate) async fn render(app: &App) -> String {
     Metrics::render_tenants(&mut text, &app.projections, &app.access.tenants());
     let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
     Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
+    let responses = &app.requests.response_memory;
+    Metrics::render_response_memory(&mut text, responses.bytes(), responses.evictions());
     Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
     Metrics::render_backup_age(
         &mut text,

@@ -40,7 +40,7 @@ pub(super) async fn get_conflicts(
     ArtifactPath { artifact_id: artifact }: ArtifactPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let items = conflicts_of(&app, &caller, &artifact).await?;
+    let items = app.requests.turns.projections.run(&caller, || conflicts_of(&app, &caller, &artifact)).await??;
     if items.is_empty() && app.projections.cursor(&caller.tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
@@ -74,7 +74,20 @@ pub(super) async fn list_conflicts(
     ProjectionReader(caller): ProjectionReader,
     Query(Recent { since, limit }): Query<Recent>,
 ) -> Result<Response, ApiError> {
-    let (tenant, limit) = (&caller.tenant, Limit::or_default(limit));
+    // After a start the index takes a while, and that wait needs no turn.
+    app.indexes.artifacts.read(&app.projections, &caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
+    let read = || recent_conflicts(&app, &caller, since, Limit::or_default(limit));
+    let items = app.requests.turns.projections.run(&caller, read).await??;
+    Ok(cacheable_json(&ConflictList { items }))
+}
+
+async fn recent_conflicts(
+    app: &App,
+    caller: &Caller,
+    since: Option<UnixNanos>,
+    limit: usize,
+) -> Result<Vec<ArtifactConflicts>, ApiError> {
+    let tenant = &caller.tenant;
     let of_refs =
         app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
     let mut candidates = of_refs.await?;
@@ -85,7 +98,7 @@ pub(super) async fn list_conflicts(
         if app.projections.cursor(tenant, &artifact).await?.is_none() {
             continue;
         }
-        let conflicts = conflicts_of(&app, &caller, &artifact).await?;
+        let conflicts = conflicts_of(app, caller, &artifact).await?;
         if !conflicts.is_empty() {
             items.push(ArtifactConflicts { artifact_id: artifact.into(), conflicts });
         }
@@ -94,7 +107,7 @@ pub(super) async fn list_conflicts(
         }
         yield_now().await;
     }
-    Ok(cacheable_json(&ConflictList { items }))
+    Ok(items)
 }
 
 async fn conflicts_of(app: &App, caller: &Caller, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {

@@ -33,9 +33,8 @@ pub(super) async fn get_explanation(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let tenant = &caller.tenant;
-    let explained = explanation(&app, tenant, &artifact).await?;
-    let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
-    let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
+    app.projections.cursor(tenant, &artifact).await?.ok_or_else(ApiError::not_projected)?;
+    // The members are asked first, so that no explanation is in memory while they answer.
     let members = match &app.cluster {
         None => Vec::new(),
         Some(cluster) => {
@@ -43,6 +42,9 @@ pub(super) async fn get_explanation(
             cluster.tokens(tenant, &artifact).await
         }
     };
+    let explained = app.requests.turns.projections.run(&caller, || explanation(&app, tenant, &artifact)).await??;
+    let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
+    let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
     Ok(cacheable_json(&Explained {
         artifact_id: artifact.to_string(),
         committed_version: token.to_text(),

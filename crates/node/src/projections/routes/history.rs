@@ -69,17 +69,18 @@ async fn read(
 ) -> Result<Response, ApiError> {
     let (tenant, limit) = (&caller.tenant, paging.limit());
     let before = paging.after(List::History, Place::parse)?;
+    let turns = &app.requests.turns.projections;
     let mut of_retired = None;
     if retired == Some(true) || hidden == Some(true) {
         if !caller.has_token {
             app.authorize(headers, Scope::Read)?;
         }
-        of_retired = app.projections.hidden_history(tenant, &artifact, before, limit).await?;
+        of_retired = turns.run(caller, || app.projections.hidden_history(tenant, &artifact, before, limit)).await??;
         of_retired.take_if(|(latest, _)| latest.is_revived && hidden != Some(true));
     }
     let (retirement, page) = match of_retired {
         Some((latest, page)) => (Some(retirement(&latest)), Some(page)),
-        None => (None, app.projections.history(tenant, &artifact, before, limit).await?),
+        None => (None, turns.run(caller, || app.projections.history(tenant, &artifact, before, limit)).await??),
     };
     let Some(page) = page else { return Err(not_found(app, tenant, &artifact).await) };
     Ok(cacheable_json(&HistoryPage {

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::HeaderMap;
-use plimsoll_domain::id::{ArtifactId, Status, TenantId};
+use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_store::projection::{ListFilter, Summary};
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
 
@@ -59,17 +59,18 @@ pub(super) async fn list_projections(
     Query((selection, at_least)): Query<(Selection, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    at_least.then(&app, (&caller, &headers), list(&app, &caller.tenant, selection)).await
+    at_least.then(&app, (&caller, &headers), list(&app, &caller, selection)).await
 }
 
 type Selection = ((Filters, Prefix), Paging);
 
-async fn list(app: &App, tenant: &TenantId, selection: Selection) -> Result<Response, ApiError> {
+async fn list(app: &App, caller: &Caller, selection: Selection) -> Result<Response, ApiError> {
     let ((Filters { status, search }, Prefix { prefix }), paging) = selection;
     let after = paging.after(List::Projections, |name| ArtifactId::parse(name).ok())?;
     let filter = ListFilter { prefix: prefix.as_deref().unwrap_or_default(), status: status.as_ref() };
     let search = SearchText::new(search.as_deref());
-    let page = app.projections.list(tenant, filter, |id| search.matches(id), after.as_ref(), paging.limit()).await?;
+    let read = || app.projections.list(&caller.tenant, filter, |id| search.matches(id), after.as_ref(), paging.limit());
+    let page = app.requests.turns.projections.run(caller, read).await??;
     let body = ProjectionPage {
         items: page.items.into_iter().map(summary).collect(),
         next: page.next.map(|artifact| page::encode(List::Projections, artifact.as_str())),

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, header};
-use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
@@ -12,6 +12,7 @@ use super::artifact_path::ArtifactPath;
 use super::cursor;
 use super::position::AtLeast;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, matches_none};
@@ -49,16 +50,18 @@ pub(super) async fn get_projection(
     Query(at_least): Query<AtLeast>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    at_least.then(&app, (&caller, &headers), read(&app, &caller.tenant, artifact, &headers)).await
+    at_least.then(&app, (&caller, &headers), read(&app, &caller, artifact, &headers)).await
 }
 
-async fn read(app: &App, tenant: &TenantId, artifact: ArtifactId, headers: &HeaderMap) -> Result<Response, ApiError> {
+async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &HeaderMap) -> Result<Response, ApiError> {
+    let tenant = &caller.tenant;
     if let Some(cursor) = app.projections.cursor(tenant, &artifact).await?
         && matches_none(headers, &cursor.text)?
     {
         return Ok(cursor::not_modified(&cursor.text));
     }
-    let Some(whole) = app.projections.projection(tenant, &artifact).await? else {
+    let read = || app.projections.projection(tenant, &artifact);
+    let Some(whole) = app.requests.turns.projections.run(caller, read).await?? else {
         return Err(cursor::not_found(app, tenant, &artifact).await);
     };
     let token = whole.token.to_text();

@@ -12,6 +12,7 @@ use plimsoll_wire::http::v1::{self, RetirementPage};
 use super::accepted_write;
 use super::artifact_path::ArtifactPath;
 use crate::app::App;
+use crate::http::access::Caller;
 use crate::http::documented_problems::{OfListing, OfRetirement};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, TenantReader, expectation, parameters, path, time};
@@ -76,7 +77,8 @@ pub(super) async fn list_retirements(
     Query((Filters { since, author }, paging)): Query<(Filters, Paging)>,
 ) -> Result<Response, ApiError> {
     let after = paging.after(List::Retirements, |name| ArtifactId::parse(name).ok())?;
-    let page = app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit()).await?;
+    let read = || app.projections.retirements(&tenant, since.unwrap_or_default(), after.as_ref(), paging.limit());
+    let page = app.requests.turns.projections.run(&Caller::with_token(&tenant), read).await??;
     let is_wanted = |one: &&Retirement| author.is_none() || one.tombstone.author() == author.as_ref();
     Ok(cacheable_json(&RetirementPage {
         items: page.items.iter().filter(is_wanted).map(retirement).collect(),
