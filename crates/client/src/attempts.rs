@@ -111,7 +111,7 @@ impl Attempts {
             Repeat::IdempotentHere => Some(Reach::Here),
             Repeat::IfNotApplied => (self.outcome == Outcome::NotApplied).then_some(Reach::Anywhere),
         };
-        match may_go.filter(|_| !(is_final(cause) && !self.awaits_position))? {
+        match may_go.filter(|_| self.awaits_position || !is_final(cause))? {
             reach if cause.is_transient() => Some(if self.is_pinned { Reach::Here } else { reach }),
             Reach::Anywhere if cause.may_pass_elsewhere() && !self.is_pinned => Some(Reach::Elsewhere),
             _ => None,
