@@ -55,6 +55,8 @@ export interface Call {
   query?: Record<string, unknown>;
   header?: Record<string, string | number | undefined>;
   body?: unknown;
+  /** The parameters of the query that are left out if a node refuses them, as an earlier release does. */
+  dispensable?: readonly string[];
   signal?: AbortSignal;
 }
 

@@ -4,6 +4,7 @@ import type { Arguments, Call, Data, Method, PathOf } from "./call.js";
 import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components } from "./generated/api.js";
 import { isJson, Nodes, type Options } from "./nodes.js";
+import { positioned } from "./positions.js";
 import { isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
@@ -37,10 +38,25 @@ export interface Answer<Data> {
 
 /** Talks to the nodes of a store: see the manual of the HTTP API for what each path does. */
 export class Plimsoll {
-  readonly #nodes: Nodes;
+  readonly #options: Options;
+  #nodes: Nodes;
+  #position: string | undefined;
 
   constructor(options: Options) {
+    this.#options = options;
     this.#nodes = new Nodes(options);
+  }
+
+  /**
+   * A client whose reads of artifacts, histories, cursors and the list have at least what the change feed had at a
+   * `position`, at whichever member they arrive. If none has that in time, they fail with `not-yet-replicated`.
+   * A position that is not portable is ignored.
+   */
+  atLeast(position: string): Plimsoll {
+    const client = new Plimsoll(this.#options);
+    client.#nodes = this.#nodes;
+    client.#position = position;
+    return client;
   }
 
   get<Path extends PathOf<"get">>(path: Path, ...given: Arguments<"get", Path>): Promise<Data<"get", Path>> {
@@ -72,7 +88,9 @@ export class Plimsoll {
     path: Path,
     ...given: Arguments<M, Path>
   ): Promise<Answer<Data<M, Path>>> {
-    const { response } = await this.#nodes.send(method.toUpperCase(), path as string, prepared(given[0]));
+    const verb = method.toUpperCase();
+    const call = positioned(verb, path as string, prepared(given[0]), this.#position);
+    const { response } = await this.#nodes.send(verb, path as string, call);
     const { status, headers } = response;
     const isEmpty = status === 204 || status === 304;
     const data = isEmpty ? undefined : isJson(response) ? await response.json() : response;

@@ -24,4 +24,6 @@ export {
 } from "./client.js";
 export type { components, paths } from "./generated/api.js";
 export type { Options } from "./nodes.js";
+export { isPortable } from "./positions.js";
 export { isProblem, type Problem, ProblemError, type ProblemName, UnansweredError } from "./problem.js";
+export { isOlder } from "./versions.js";

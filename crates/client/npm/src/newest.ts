@@ -1,57 +1,69 @@
-// Which of two answers about an artifact is the newer one, where they may come from two nodes.
+// The newest state of each artifact, among the events and the responses of nodes that lag behind each other.
 
-/** How long an answer of another node is doubted where tokens cannot tell, in milliseconds. */
-const DOUBT_MS = 60_000;
+import { isOlderState, type Versioned, versionOf } from "./versions.js";
 
-/** The time and the node of a token: what is greater is newer. */
-const STAMP_LENGTH = 52;
+/**
+ * Where a state is from: an event, or a response since which the feed has missed nothing. Otherwise it is `unfollowed`,
+ * and the artifact may have changed unnoticed.
+ */
+type Source = "event" | "response" | "unfollowed";
 
-export function isOlder(token: string, than: string): boolean {
-  return token.slice(0, STAMP_LENGTH) < than.slice(0, STAMP_LENGTH);
+interface Known extends Versioned {
+  source: Source;
 }
 
-/** A token, or `null` for an artifact that is not projected. */
-export type Token = string | null;
-
-/** What a node has said, and since when nothing is missing in it, by the clock of this page. */
-export interface Said {
-  token: Token;
-  asOf: number;
-}
-
-/** The time up to which an answer has everything that any node had. */
-export function asOf(askedAt: number, headers: Headers): number {
-  const staleness = Number(headers.get("plimsoll-staleness-ms") ?? "unknown");
-  return Number.isNaN(staleness) ? Number.NEGATIVE_INFINITY : askedAt - staleness;
-}
-
-/** The newest token of each artifact that was heard of. */
 export class Newest {
-  readonly #known = new Map<string, { token: Token; heardAt: number }>();
+  readonly #known = new Map<string, Known>();
 
-  get(artifact: string): Token | undefined {
-    return this.#known.get(artifact)?.token;
+  /** The version of an artifact; `null` if it is not projected, `undefined` if nothing is known. */
+  get(artifact: string): string | null | undefined {
+    return this.#known.get(artifact)?.committed_version;
   }
 
-  /** Takes an answer in, unless a newer one is known. Returns whether it was taken. */
-  hear(artifact: string, { token, asOf }: Said, now = Date.now()): boolean {
+  /** Takes an event in, unless a newer version is known. */
+  noteEvent(artifact: string, state: Versioned): void {
     const known = this.#known.get(artifact);
-    if (known !== undefined && known.token !== token) {
-      // A token that is gone has no stamp: the times tell whether this node knew of the other answer.
-      const isOutdated =
-        known.token !== null && token !== null
-          ? isOlder(token, known.token)
-          : asOf < known.heardAt && now - known.heardAt < DOUBT_MS;
-      if (isOutdated) return false;
-    }
-    this.#known.set(artifact, { token, heardAt: now });
+    if (known === undefined || !isOlderState(state, known)) this.#set(artifact, state, "event");
+  }
+
+  /** Takes a response in, unless its node may be behind what is known. Returns whether it is up to date. */
+  noteResponse(artifact: string, state: Versioned, source: Exclude<Source, "event">): boolean {
+    const known = this.#known.get(artifact);
+    if (known !== undefined && isBehind(state, known)) return false;
+    const isNews = known === undefined || known.source === "unfollowed" || isOtherState(state, known);
+    if (isNews) this.#set(artifact, state, source);
     return true;
   }
 
-  /** Forgets the artifacts that nobody asks for any more. */
+  #set(artifact: string, { committed_version, retired_version }: Versioned, source: Source): void {
+    this.#known.set(artifact, { committed_version, retired_version, source });
+  }
+
+  /** Changes may have been missed. */
+  noteGap(): void {
+    for (const known of this.#known.values()) known.source = "unfollowed";
+  }
+
+  forget(artifact: string): void {
+    this.#known.delete(artifact);
+  }
+
+  /** Forgets the artifacts that no query shows any more. */
   keepOnly(artifacts: ReadonlySet<string>): void {
     for (const artifact of this.#known.keys()) {
-      if (!artifacts.has(artifact)) this.#known.delete(artifact);
+      if (!artifacts.has(artifact)) this.forget(artifact);
     }
   }
+}
+
+function isBehind(state: Versioned, known: Known): boolean {
+  // The feed would have told a retirement. After a gap, this is all that an earlier release says about one.
+  if (versionOf(state) === undefined) return known.committed_version !== null && known.source !== "unfollowed";
+  // Where versions have no order, the event counts: if the response has more, another event will tell it.
+  if (known.source === "event") return isOtherState(state, known) && !isOlderState(known, state);
+  return isOlderState(state, known);
+}
+
+function isOtherState(state: Versioned, known: Known): boolean {
+  return versionOf(state) !== undefined && versionOf(state) !== versionOf(known);
 }

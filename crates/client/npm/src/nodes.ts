@@ -2,17 +2,17 @@
 
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { isProblem, ProblemError, readProblem, UnansweredError } from "./problem.js";
 
 /** How a client is made. */
 export interface Options {
-  /** The URL of a node, or of several nodes of one store, the nearest first. */
+  /** The URL of a node or a load balancer, or several of one store, the nearest first. */
   endpoints: string | readonly string[];
   /** The bearer token, or what gives it. A page cannot keep a secret: give it one that can only read. */
   token?: string | (() => string | Promise<string>);
   /** How long a node may take to begin its answer, in milliseconds; 10,000 if it is left out. */
   attemptMs?: number;
-  /** How long requests that failed are sent again, in milliseconds; 10,000 if it is left out. */
+  /** How long a request is sent again after it has failed, in milliseconds; 10,000 if it is left out. */
   patienceMs?: number;
   /** Takes the place of the global `fetch`. */
   fetch?: typeof fetch;
@@ -65,6 +65,16 @@ export class Nodes {
     call: Call,
     which: () => readonly Endpoint[] = () => this.endpoints.inOrder(),
   ): Promise<Answered> {
+    try {
+      return await this.#retry(method, path, call, which);
+    } catch (error) {
+      const field = isProblem(error, "bad-request") && error.problem.field;
+      if (!field || !call.dispensable?.includes(field) || call.query?.[field] === undefined) throw error;
+      return this.send(method, path, { ...call, query: { ...call.query, [field]: undefined } }, which);
+    }
+  }
+
+  async #retry(method: string, path: string, call: Call, which: () => readonly Endpoint[]): Promise<Answered> {
     const { signal } = call;
     const where = address(path, call);
     const headers = new Headers();
@@ -77,16 +87,18 @@ export class Nodes {
       headers.set("idempotency-key", uuidV7());
     }
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
-    const deadline = Date.now() + (this.#options.patienceMs ?? 10_000);
+    let deadline: number | undefined;
     for (let pause = PAUSE_MS.first; ; pause = Math.min(2 * pause, PAUSE_MS.longest)) {
       let failure: Failure | undefined;
       for (const endpoint of which()) {
         const patience = isBytes(call.body) || body instanceof FormData ? undefined : this.#patience(path, headers);
         const tried = await this.#try(endpoint, where, { method, headers, body }, patience, signal);
         if ("response" in tried) return { ...tried, endpoint };
-        if (!mayRepeat || !tried.isPassing) throw tried.error;
+        if (!mayRepeat || !(tried.isPassing || lacksPosition(call, tried.error))) throw tried.error;
         failure = tried;
       }
+      // From the first failure on: one node that hangs behind a load balancer must not use up the time of the others.
+      deadline ??= Date.now() + (this.#options.patienceMs ?? 10_000);
       const wait = (failure?.retryAfterMs ?? 0) + pause * (0.5 + Math.random() / 2);
       if (Date.now() + wait > deadline) throw failure?.error;
       await sleep(wait, signal);
@@ -167,6 +179,12 @@ async function failure(endpoint: Endpoint, response: Response): Promise<Failure>
   const isPassing = [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
   const retryAfterMs = 1_000 * (Number(headers.get("retry-after")) || 0);
   return { error: new ProblemError(problem, headers), isPassing, retryAfterMs };
+}
+
+/** Whether a read has failed because its node does not have its position. Another member may have it. */
+function lacksPosition(call: Call, error: Error): boolean {
+  const isBehind = isProblem(error, "not-yet-replicated") || isProblem(error, "position-gone");
+  return isBehind && call.query?.position !== undefined;
 }
 
 /** The innermost reason, which says most. */

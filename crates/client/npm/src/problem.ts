@@ -19,6 +19,8 @@ export type Problem<Name extends ProblemName = ProblemName> = Name extends Probl
       readonly detail: string;
       /** The field, header or parameter that breaks a rule. */
       readonly field?: string | null;
+      /** With `not-projected`: the artifact is retired, and has this version. Without it, the node may be behind. */
+      readonly retired_version?: string;
     }
   : never;
 

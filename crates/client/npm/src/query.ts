@@ -1,10 +1,13 @@
 // Queries for TanStack Query that are fetched again when their artifact has changed, and only then.
 
 import { Limit, Moves } from "./asking.js";
+import type { Followed } from "./changes.js";
 import { type Cursor, type Plimsoll, type Projection, pagesOf } from "./client.js";
-import { asOf, isOlder, Newest, type Token } from "./newest.js";
+import { Newest } from "./newest.js";
 import { sleep } from "./nodes.js";
-import { isFinal, isProblem, ProblemError } from "./problem.js";
+import { isFinal, isProblem } from "./problem.js";
+import { Reader } from "./reader.js";
+import { isOlder, type Versioned } from "./versions.js";
 
 type Key = readonly ["plimsoll", "cursor" | "projection", string];
 
@@ -38,13 +41,14 @@ const PAUSE_MS = { first: 2_000, longest: 60_000 };
 /** How long it takes until a feed that was refused is asked for again, in milliseconds: the token may be renewed. */
 const REFUSED_PAUSE_MS = 10_000;
 
-/** The length of `updated_at`, with which a token begins. */
+/** The length of `updated_at`, with which a version begins. */
 const TIME_LENGTH = 35;
 
 /** Makes the queries of a page. They share one feed, which begins with the first of them. */
 export class LiveQueries {
   readonly #plimsoll: Plimsoll;
   readonly #queries: Queries;
+  readonly #reader: Reader;
   readonly #newest = new Newest();
   readonly #moves = new Moves();
   readonly #limit = new Limit(REQUESTS_AT_ONCE);
@@ -53,13 +57,14 @@ export class LiveQueries {
   /** The artifacts that are asked for again later, and how long that takes the next time. */
   readonly #waiting = new Set<string>();
   readonly #pauses = new Map<string, number>();
-  #batch: { artifacts: Set<string>; answers: Promise<Map<string, Token>> } | undefined;
+  #batch: { artifacts: Set<string>; answered: Promise<void> } | undefined;
   #begun: Promise<void> | undefined;
   #isLive = false;
 
   constructor(plimsoll: Plimsoll, queries: Queries) {
     this.#plimsoll = plimsoll;
     this.#queries = queries;
+    this.#reader = new Reader(plimsoll, this.isLive);
   }
 
   /** The cursor of an artifact; `null` if it is not projected. */
@@ -67,8 +72,8 @@ export class LiveQueries {
     ...this.#options("cursor", artifact),
     queryFn: async () => {
       await this.#follow();
-      const token = await this.#settled(artifact, () => this.#token(artifact));
-      return token === null ? null : cursorOf(artifact, token);
+      await this.#settled(artifact, () => this.#readVersion(artifact));
+      return cursorOf(artifact, this.#newest.get(artifact) ?? null);
     },
   });
 
@@ -77,7 +82,7 @@ export class LiveQueries {
     ...this.#options("projection", artifact),
     queryFn: async ({ signal }) => {
       await this.#follow();
-      return this.#settled(artifact, () => this.#limit.run(() => this.#projection(artifact, signal)), signal);
+      return this.#settled(artifact, () => this.#projection(artifact, signal), signal);
     },
   });
 
@@ -128,19 +133,36 @@ export class LiveQueries {
     while (!signal.aborted) {
       try {
         for await (const event of this.#plimsoll.followChanges({ listed: false, signal })) {
-          if (event.type === "change") this.#note(event.artifact_id, event.committed_version ?? null);
-          if (event.type === "broken") this.#setLive(false);
-          if (event.type === "ready") {
-            this.#setLive(true);
-            if (!event.isResumed) this.#lookAgain();
-            begun();
-          }
+          this.#handle(event);
+          if (event.type === "ready") begun();
         }
       } catch (error) {
         console.error("plimsoll: changes cannot be followed now", error);
       }
+      this.#handle({ type: "gap" });
       this.#setLive(false);
       await sleep(REFUSED_PAUSE_MS, signal).catch(() => {});
+    }
+  }
+
+  #handle(event: Followed): void {
+    switch (event.type) {
+      case "change":
+        this.#reader.advance(event.position);
+        this.#note(event.artifact_id, event);
+        break;
+      case "ready":
+        this.#reader.restart(event.position);
+        this.#setLive(true);
+        this.#newest.keepOnly(this.#cached());
+        if (!event.isResumed) this.#lookAgain();
+        break;
+      case "gap":
+        this.#reader.advance(undefined);
+        this.#newest.noteGap();
+        break;
+      case "broken":
+        this.#setLive(false);
     }
   }
 
@@ -150,25 +172,28 @@ export class LiveQueries {
     for (const listener of this.#listeners) listener();
   }
 
-  /** An artifact has another token. */
-  #note(artifact: string, token: Token): void {
+  #note(artifact: string, change: Versioned): void {
     this.#moves.note(artifact);
-    const isShown = keys(artifact).some((key) => this.#queries.getQueryState(key) !== undefined);
-    // What the feed tells now is news, whatever was known.
-    if (isShown && this.#newest.hear(artifact, { token, asOf: Number.POSITIVE_INFINITY })) this.#show(artifact, token);
+    if (keys(artifact).some((key) => this.#queries.getQueryState(key) !== undefined)) {
+      this.#newest.noteEvent(artifact, change);
+      this.#show(artifact);
+    } else {
+      this.#newest.forget(artifact);
+    }
   }
 
-  /** Puts a token into the queries of its artifact: a cursor is made of it, a projection has to be fetched. */
-  #show(artifact: string, token: Token): void {
+  /** Brings the queries of an artifact to its newest version: a cursor is made of it, a projection has to be fetched. */
+  #show(artifact: string): void {
+    const version = this.#newest.get(artifact);
+    if (version === undefined) return;
     const [cursorKey, projectionKey] = keys(artifact);
-    const tokenOf = (key: Key) => {
+    const differs = (key: Key) => {
       const data = this.#queries.getQueryData(key) as Cursor | Projection | null | undefined;
-      return data === undefined ? undefined : (data?.committed_version ?? null);
+      const isShown = this.#queries.getQueryState(key) !== undefined;
+      return isShown && (data === undefined || (data?.committed_version ?? null) !== version);
     };
-    if (this.#queries.getQueryState(cursorKey) !== undefined && tokenOf(cursorKey) !== token) {
-      this.#queries.setQueryData(cursorKey, token === null ? null : cursorOf(artifact, token));
-    }
-    if (tokenOf(projectionKey) !== token) this.#invalidate(artifact, [projectionKey]);
+    if (differs(cursorKey)) this.#queries.setQueryData(cursorKey, cursorOf(artifact, version));
+    if (differs(projectionKey)) this.#invalidate(artifact, [projectionKey]);
   }
 
   /** Has queries fetched again. Those that are being fetched look for themselves whether they have to. */
@@ -177,31 +202,33 @@ export class LiveQueries {
     for (const queryKey of which) void this.#queries.invalidateQueries({ queryKey, exact: true }, options);
   }
 
-  /** Changes may have been missed: compares the tokens of all queries with those of the node. */
+  /** The artifacts that have a query. */
+  #cached(): Set<string> {
+    const cached = this.#queries.getQueryCache().findAll({ queryKey: ["plimsoll"] });
+    return new Set(cached.map(({ queryKey }) => String(queryKey[2])));
+  }
+
+  /** Changes may have been missed: compares the versions of all queries with those of the store. */
   #lookAgain(): void {
     this.#moves.noteAll();
-    const cached = this.#queries.getQueryCache().findAll({ queryKey: ["plimsoll"] });
-    const artifacts = new Set(cached.map(({ queryKey }) => String(queryKey[2])));
-    this.#newest.keepOnly(artifacts);
-    for (const artifact of artifacts) {
+    for (const artifact of this.#cached()) {
       if (this.#newest.get(artifact) === undefined) {
         // It could not be fetched, or came from elsewhere.
         if (!this.#moves.isAsked(artifact)) this.#invalidate(artifact);
         continue;
       }
-      this.#token(artifact).then(
-        (token) => this.#show(artifact, token),
+      this.#readVersion(artifact).then(
+        () => this.#show(artifact),
         () => this.#invalidate(artifact),
       );
     }
   }
 
-  /** The newest token of an artifact. All that are asked for at once are one request. */
-  async #token(artifact: string): Promise<Token> {
+  /** Reads the version of an artifact into `#newest`. All that are asked for at once are one request. */
+  #readVersion(artifact: string): Promise<void> {
     this.#batch ??= this.#newBatch();
-    const { artifacts, answers } = this.#batch;
-    artifacts.add(artifact);
-    return (await answers).get(artifact) ?? null;
+    this.#batch.artifacts.add(artifact);
+    return this.#batch.answered;
   }
 
   #newBatch() {
@@ -209,24 +236,25 @@ export class LiveQueries {
     const all = new Promise<void>((resolve) => setTimeout(resolve));
     const ask = async () => {
       this.#batch = undefined;
-      const askedAt = Date.now();
-      const tokens = new Map<string, Token>();
       for (const artifact_ids of pagesOf(artifacts)) {
-        const answer = await this.#plimsoll.request("post", "/projections/cursors", { body: { artifact_ids } });
-        for (const [artifact, cursor] of Object.entries(answer.data?.cursors ?? {})) {
-          const said = { token: cursor?.committed_version ?? null, asOf: asOf(askedAt, answer.headers) };
-          tokens.set(artifact, this.#hear(artifact, said) ? said.token : (this.#newest.get(artifact) ?? null));
+        const { cursors, retired_versions = {} } = await this.#reader.read((plimsoll, signal) =>
+          plimsoll.post("/projections/cursors", { body: { artifact_ids }, signal }),
+        );
+        const retired = new Map(Object.entries(retired_versions));
+        for (const [artifact, cursor] of Object.entries(cursors)) {
+          const committed_version = cursor?.committed_version ?? null;
+          this.#hear(artifact, { committed_version, retired_version: retired.get(artifact) });
         }
       }
-      return tokens;
     };
     // Until it is its turn, more are added.
-    return { artifacts, answers: all.then(() => this.#limit.run(ask)) };
+    return { artifacts, answered: all.then(() => this.#limit.run(ask)) };
   }
 
-  /** Takes an answer in. Where a newer one is known, it is asked for again later. */
-  #hear(artifact: string, said: { token: Token; asOf: number }): boolean {
-    const isTaken = this.#newest.hear(artifact, said);
+  /** Takes an answer in. If its node may be behind, the artifact is asked for again later. */
+  #hear(artifact: string, state: Versioned): boolean {
+    const source = this.#reader.hasPosition ? "response" : "unfollowed";
+    const isTaken = this.#newest.noteResponse(artifact, state, source);
     if (isTaken) this.#pauses.delete(artifact);
     else this.#askLater(artifact);
     return isTaken;
@@ -247,22 +275,35 @@ export class LiveQueries {
 
   async #projection(artifact: string, signal: AbortSignal): Promise<Projection | null> {
     const known = this.#queries.getQueryData(["plimsoll", "projection", artifact]) as Projection | null | undefined;
-    const header = known ? { "If-None-Match": `"${known.committed_version}"` } : {};
-    const askedAt = Date.now();
-    let [found, headers]: [Projection | null, Headers] = [null, new Headers()];
-    try {
-      const query = { artifact_id: artifact };
-      const answer = await this.#plimsoll.request("get", "/projection", { query, header, signal });
-      [found, headers] = [answer.data ?? known ?? null, answer.headers];
-    } catch (error) {
-      if (!isProblem(error, "not-projected") || !(error instanceof ProblemError)) throw error;
-      headers = error.headers;
-    }
-    const said = { token: found?.committed_version ?? null, asOf: asOf(askedAt, headers) };
-    if (this.#hear(artifact, said) || known === undefined) return found;
+    // The position is taken before the wait for a turn: by then most members have reached it.
+    const { found, state } = await this.#reader.read(
+      (plimsoll, signal) => this.#limit.run(() => readProjection(plimsoll, artifact, known, signal)),
+      signal,
+    );
+    if (this.#hear(artifact, state)) return found;
+    if (this.#newest.get(artifact) === null) return null;
+    if (known === undefined) return found;
     // It is behind what was heard of, but may be newer than what the page shows. The feed tells when there is more.
     const isNewer = found !== null && known !== null && !isOlder(found.committed_version, known.committed_version);
     return isNewer ? found : known;
+  }
+}
+
+/** Reads a projection, unless it is still the `known` one. */
+async function readProjection(
+  plimsoll: Plimsoll,
+  artifact: string,
+  known: Projection | null | undefined,
+  signal: AbortSignal,
+): Promise<{ found: Projection | null; state: Versioned }> {
+  const header = known ? { "If-None-Match": `"${known.committed_version}"` } : {};
+  try {
+    const { data } = await plimsoll.request("get", "/projection", { query: { artifact_id: artifact }, header, signal });
+    const found = data ?? known ?? null;
+    return { found, state: found ?? { committed_version: null } };
+  } catch (error) {
+    if (!isProblem(error, "not-projected")) throw error;
+    return { found: null, state: { committed_version: null, retired_version: error.problem.retired_version } };
   }
 }
 
@@ -273,6 +314,7 @@ function keys(artifact: string): [Key, Key] {
   ];
 }
 
-function cursorOf(artifact: string, token: string): Cursor {
-  return { artifact_id: artifact, committed_version: token, updated_at: token.slice(0, TIME_LENGTH) };
+function cursorOf(artifact: string, version: string | null): Cursor | null {
+  if (version === null) return null;
+  return { artifact_id: artifact, committed_version: version, updated_at: version.slice(0, TIME_LENGTH) };
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 
-import { isProblem, Plimsoll } from "@plimsoll/client";
+import { isOlder, isProblem, Plimsoll } from "@plimsoll/client";
 import { Node, TOKEN, transition, Way } from "./node.js";
 
 let node;
@@ -166,4 +166,21 @@ test("a page goes back to the nearest node once it is back", async () => {
   await following.return();
   await way.cut();
   await other.end();
+});
+
+test("a prefix leaves out other artifacts, and a change has its status or the version of its retirement", async () => {
+  for (const artifact of ["specs/a", "specs-old/a"]) await post(artifact);
+  const following = plimsoll.followChanges({ prefix: "specs/" });
+  const [present, ready] = await upTo("ready", following);
+  assert.deepEqual([present.artifact_id, ready.type], ["specs/a", "ready"]);
+  for (const artifact of ["specs-old/a", "specs/a"]) await post(artifact, "merged");
+  const [change] = await upTo("change", following);
+  assert.deepEqual([change.artifact_id, change.status], ["specs/a", "merged"]);
+  const path = { artifact_id: "specs/a" };
+  await plimsoll.delete("/projections/{artifact_id}", { path });
+  const [{ retired_version }] = await upTo("change", following);
+  assert.ok(isOlder(change.committed_version, retired_version));
+  const read = plimsoll.get("/projections/{artifact_id}", { path });
+  await assert.rejects(read, ({ problem }) => problem.retired_version === retired_version);
+  await following.return();
 });

@@ -56,6 +56,15 @@ export function queries(client: QueryClient): string | undefined {
   return observer.getCurrentResult().data?.status;
 }
 
+export async function follow(): Promise<void> {
+  for await (const event of plimsoll.followChanges({ prefix: "specs/" })) {
+    if (event.type !== "change") continue;
+    const status: string | undefined = event.status;
+    const projection = await plimsoll.atLeast(event.position).projection(event.artifact_id);
+    console.log(status, event.retired_version, projection?.produced_refs);
+  }
+}
+
 export async function states(): Promise<void> {
   const { colour } = await plimsoll.get("/validation/queues/{queue}", { path: { queue: "web/main" } });
   const known: Extract<typeof colour, "green"> = "green";
