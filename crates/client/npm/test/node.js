@@ -15,12 +15,18 @@ export const TOKEN = "secret-of-the-tests-of-the-client";
 
 export class Node {
   static async start(settings = []) {
+    const node = await Node.prepare(settings);
+    await node.start();
+    return node;
+  }
+
+  /** A node that has its folder and its address, and does not run yet. */
+  static async prepare(settings = []) {
     const node = new Node();
     node.settings = settings;
     node.folder = await mkdtemp(join(tmpdir(), "plimsoll-client-"));
     node.port = await freePort();
     node.url = `http://127.0.0.1:${node.port}`;
-    await node.start();
     return node;
   }
 
@@ -31,9 +37,10 @@ export class Node {
     await until("the node serves", async () => (await fetch(`${this.url}/readyz`).catch(() => null))?.ok);
   }
 
-  async kill() {
+  async kill(signal = "SIGKILL") {
+    if (this.process.exitCode !== null || this.process.signalCode !== null) return;
     const ended = new Promise((resolve) => this.process.once("exit", resolve));
-    this.process.kill("SIGKILL");
+    this.process.kill(signal);
     await ended;
   }
 

@@ -1,27 +1,15 @@
 // The example in a browser, with a node that goes away and comes back.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
-import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 
 import { Plimsoll } from "@plimsoll/client";
-import { chromium } from "playwright-core";
-import { freePort, Node, TOKEN, transition } from "./node.js";
-
-const SERVE = fileURLToPath(new URL("../example/serve.js", import.meta.url));
+import { startBrowser } from "./browser.js";
+import { Node, TOKEN, transition } from "./node.js";
 
 test("a page shows what changes, and says when it may be old", async () => {
-  const port = await freePort();
-  const pages = spawn(process.execPath, [SERVE], { env: { ...process.env, PORT: port }, stdio: ["ignore", "pipe", 2] });
-  const [url] = await new Promise((resolve) =>
-    createInterface({ input: pages.stdout }).once("line", (line) => resolve([line])),
-  );
+  const { browser, url, end } = await startBrowser();
   const node = await Node.start(["--cors-origins", url]);
-  const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
-  const offline = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"];
-  const browser = await chromium.launch({ executablePath, args: offline });
   try {
     const plimsoll = new Plimsoll({ endpoints: node.url, token: TOKEN });
     await plimsoll.post("/projections/transitions", transition("spec-a", "draft"));
@@ -44,8 +32,7 @@ test("a page shows what changes, and says when it may be old", async () => {
     await shows(status("spec-a"), "merged");
     assert.deepEqual(errors, []);
   } finally {
-    await browser.close();
-    pages.kill();
+    await end();
     await node.end();
   }
 });
