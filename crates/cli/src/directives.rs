@@ -201,7 +201,11 @@ async fn put(client: &Client, arguments: &PutArguments, printer: &mut Printer) -
     let written = written.map_err(|error| {
         let is_missing = is_not_there(&error);
         let hint = format!("To create it, give its text, and no --if-match: plimsoll directive put {id} FILE");
-        Failure::Request { tried: format!("write {id:?}"), error, hint: is_missing.then(|| hint.into()) }
+        Failure::Request {
+            tried: format!("write {id:?}"),
+            error: Box::new(error),
+            hint: is_missing.then(|| hint.into()),
+        }
     })?;
     let was_retired = is_new && written.summary.version > 1;
     printer.answer(&written, || match was_retired {

@@ -17,7 +17,7 @@ pub(crate) enum Failure {
         /// What was tried, to stand after "cannot".
         tried: String,
         /// Why it failed.
-        error: Error,
+        error: Box<Error>,
         /// What to do, where the command knows more than the error.
         hint: Option<Box<str>>,
     },
@@ -117,7 +117,7 @@ impl Failure {
     /// Makes a failure of a request's error.
     pub(crate) fn request(tried: impl Into<String>) -> impl FnOnce(Error) -> Self {
         let tried = tried.into();
-        move |error| Self::Request { tried, error, hint: None }
+        move |error| Self::Request { tried, error: Box::new(error), hint: None }
     }
 
     pub(crate) fn exit(&self) -> Exit {

@@ -110,7 +110,7 @@ pub(super) fn unreadable(tried: String, error: Error) -> Failure {
     let is_old = matches!(error.kind(), Some(Kind::BadRequest | Kind::NoSuchRoute));
     let hint = is_old
         .then(|| "The node may have an earlier release: upgrade it, or give the --url of an upgraded node.".into());
-    Failure::Request { tried, error, hint }
+    Failure::Request { tried, error: Box::new(error), hint }
 }
 
 /// The failure of a read. If the artifact was not found because it is retired, its hint says so.
@@ -123,7 +123,7 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
         let explain = command_for("explain", artifact_id);
         hint = Some(format!("It was retired {}. See: {explain}", when_and_who(&retirement)).into());
     }
-    Failure::Request { tried, error, hint }
+    Failure::Request { tried, error: Box::new(error), hint }
 }
 
 /// `at 2026-12-24T18:30:00Z by ci`.

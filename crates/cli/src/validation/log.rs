@@ -27,7 +27,7 @@ pub(super) async fn log(client: &Client, arguments: &LogArguments, printer: &mut
         Err(error) => {
             return Err(Failure::Request {
                 tried: format!("read the log of {name}"),
-                error,
+                error: Box::new(error),
                 hint: hint.map(Into::into),
             });
         }

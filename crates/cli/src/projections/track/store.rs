@@ -43,7 +43,7 @@ impl Store<'_> {
                 Err(error) => {
                     let is_old = error.kind() == Some(Kind::BadRequest) && self.is_of_an_old_release().await;
                     let tried = format!("read the history of {artifact:?}");
-                    Err(Failure::Request { tried, error, hint: is_old.then(|| OLD_RELEASE.into()) })
+                    Err(Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| OLD_RELEASE.into()) })
                 }
             }
         });
@@ -75,7 +75,7 @@ impl Store<'_> {
             let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>()?;
             let results = self.client.post_batch(&lines).await.map_err(|failure| {
                 let hint = (failure.error.kind() == Some(Kind::UpgradeNeeded)).then(|| OLD_RELEASE.into());
-                Failure::Request { tried: "post the transitions".to_owned(), error: failure.error, hint }
+                Failure::Request { tried: "post the transitions".to_owned(), error: Box::new(failure.error), hint }
             })?;
             for (transition, result) in batch.iter().zip(results) {
                 match result.body {
