@@ -48,6 +48,11 @@ export class Newest {
     this.#known.delete(artifact);
   }
 
+  /** Forgets an artifact whose changes the feed may have missed. */
+  forgetIfUnfollowed(artifact: string): void {
+    if (this.#known.get(artifact)?.source === "unfollowed") this.forget(artifact);
+  }
+
   /** Forgets the artifacts that no query shows any more. */
   keepOnly(artifacts: ReadonlySet<string>): void {
     for (const artifact of this.#known.keys()) {
@@ -57,8 +62,8 @@ export class Newest {
 }
 
 function isBehind(state: Versioned, known: Known): boolean {
-  // The feed would have told a retirement. After a gap, this is all that an earlier release says about one.
-  if (versionOf(state) === undefined) return known.committed_version !== null && known.source !== "unfollowed";
+  // The artifact has not reached that node, or an earlier release has retired it, which the feed will tell.
+  if (versionOf(state) === undefined) return known.committed_version !== null;
   // Where versions have no order, the event counts: if the response has more, another event will tell it.
   if (known.source === "event") return isOtherState(state, known) && !isOlderState(known, state);
   return isOlderState(state, known);

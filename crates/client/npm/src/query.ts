@@ -7,7 +7,7 @@ import { Newest } from "./newest.js";
 import { sleep } from "./nodes.js";
 import { isFinal, isProblem } from "./problem.js";
 import { Reader } from "./reader.js";
-import { isOlder, type Versioned } from "./versions.js";
+import { isOlder, type Versioned, versionOf } from "./versions.js";
 
 type Key = readonly ["plimsoll", "cursor" | "projection", string];
 
@@ -253,6 +253,9 @@ export class LiveQueries {
 
   /** Takes an answer in. If its node may be behind, the artifact is asked for again later. */
   #hear(artifact: string, state: Versioned): boolean {
+    // An earlier release does not say why it lacks an artifact. If that lasts, it was retired during a gap.
+    const staysAbsent = versionOf(state) === undefined && this.#pauses.get(artifact) === PAUSE_MS.longest;
+    if (staysAbsent) this.#newest.forgetIfUnfollowed(artifact);
     const source = this.#reader.hasPosition ? "response" : "unfollowed";
     const isTaken = this.#newest.noteResponse(artifact, state, source);
     if (isTaken) this.#pauses.delete(artifact);

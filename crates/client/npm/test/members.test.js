@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { isOlder, isPortable, isProblem, Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
@@ -224,7 +225,7 @@ test("a query takes no lag for a retirement, and no retirement back", async (t) 
   }
 });
 
-test("a query finds a retirement that an earlier release made during a gap", async (t) => {
+test("after a gap, an artifact that an earlier release lacks counts as retired only if that lasts", async (t) => {
   const feed = new Feed(plain("1"));
   let isRetired = false;
   const read = ({ path }) => {
@@ -233,8 +234,14 @@ test("a query finds a retirement that an earlier release made during a gap", asy
   };
   const { shown, shows } = show(t, client([feed, problem(410, "position-gone"), new Feed(plain("2"))], read));
   await shows(version(1));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   isRetired = true;
   feed.stream.close();
-  await shows(null);
+  let seconds = 0;
+  for (; shown.at(-1) !== null && seconds < 600; seconds++) {
+    t.mock.timers.tick(1_000);
+    await setImmediate();
+  }
+  assert.ok(seconds > 60, `after ${seconds} seconds`);
   assert.deepEqual(shown, [version(1), null]);
 });
