@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
 import { Plimsoll } from "@plimsoll/client";
@@ -12,7 +13,10 @@ import { TOKEN, transition, until } from "./node.js";
 
 /** Each round changes artifacts of its own, so that no later change makes up for one that was missed. */
 const ROUNDS = ["calm", "cut-here", "cut-there", "doomed", "survived", "restart-0", "restart-1", "restart-2"];
+/** So many that the read of one reaches each node. */
+const AMENDED = Array.from({ length: 9 }, (_, number) => `amended/${number}`);
 const SHOWN = [
+  ...AMENDED,
   ...ROUNDS.flatMap((round) => ["posted", "late", "retired", "new"].map((kind) => `${round}/${kind}`)),
   ...Array.from({ length: 10 }, (_, number) => `quiet/${number}`),
 ];
@@ -23,10 +27,14 @@ const UNSHOWN = Array.from({ length: 1_000 }, (_, number) => `unshown/${number}`
 const post = ({ client }, artifact, status, more = {}) =>
   client.post("/projections/transitions", { body: { ...transition(artifact, status).body, ...more } });
 
+function postOldRef(node, artifact) {
+  const produced_refs = [{ kind: "pending", target_repo: "acme/web", idempotency_key: artifact }];
+  return post(node, artifact, "in_review", { produced_refs, occurred_at: "2026-01-01T00:00:00Z" });
+}
+
 /** Changes the artifacts of a round at one node. An older transition with a ref arrives there late, from another. */
 async function change(round, node, other) {
-  const produced_refs = [{ kind: "pending", target_repo: "acme/web", idempotency_key: round }];
-  await post(other, `${round}/late`, "in_review", { produced_refs, occurred_at: "2026-01-01T00:00:00Z" });
+  await postOldRef(other, `${round}/late`);
   await post(node, `${round}/late`, "merged");
   await post(node, `${round}/posted`, "merged");
   await node.client.delete("/projections/{artifact_id}", { path: { artifact_id: `${round}/retired` } });
@@ -83,12 +91,16 @@ async function assertEqualToList(cluster, look, follower) {
     wanted.projection[artifact] = await client.projection(artifact);
     wanted.cursor[artifact] = await client.cursor(artifact);
   }
-  const had = async () => {
-    const { projection, cursor } = await look();
-    return { versions: follower.versions, projection, cursor };
+  const differences = async () => {
+    const had = { versions: follower.versions, ...(await look()) };
+    return Object.entries(wanted).flatMap(([kind, all]) =>
+      Object.keys({ ...all, ...had[kind] })
+        .filter((artifact) => !isDeepStrictEqual(had[kind][artifact], all[artifact]))
+        .map((artifact) => `${kind} of ${artifact}: ${JSON.stringify(had[kind][artifact])}`),
+    );
   };
-  await until("the readers are equal to the list", async () => isDeepStrictEqual(await had(), wanted)).catch(() => {});
-  assert.deepEqual(await had(), wanted);
+  await until("the readers are equal to the list", async () => (await differences()).length === 0).catch(() => {});
+  assert.deepEqual(await differences(), []);
   return wanted;
 }
 
@@ -125,6 +137,17 @@ test("a page and a follower end equal to the list, and read it only once", async
   const nginx = await Nginx.start(nodes);
   t.after(() => nginx.end());
 
+  // The follower begins at a node that is ahead of those that answer for the two pages of the list.
+  const isLast = (response) => response.headers.get("x-node").endsWith(`:${nodes.at(-1).port}`);
+  await until("it is the turn of the first node", async () => isLast(await fetch(`${nginx.url}/readyz`)));
+  cluster.cutOff(nodes[0]);
+  for (const artifact of ["unshown/0", "unshown/999"]) await post(nodes[0], artifact, "merged");
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  const follower = follow(nginx.url, stopping.signal);
+  await sleep(500);
+  cluster.heal();
+
   const page = await browser.newPage();
   const errors = [];
   page.on("pageerror", (error) => errors.push(error));
@@ -137,9 +160,6 @@ test("a page and a follower end equal to the list, and read it only once", async
   await page.evaluate(showAll, { endpoints: nginx.url, token: TOKEN, artifacts: SHOWN });
   const look = () => page.evaluate(() => globalThis.look());
   const shows = (kind, artifact) => until(`the page has ${artifact}`, async () => (await look())[kind][artifact]);
-  const stopping = new AbortController();
-  t.after(() => stopping.abort());
-  const follower = follow(nginx.url, stopping.signal);
   await until("both have loaded", async () => {
     const { isLive, isIdle } = await look();
     return isLive && isIdle && followed && follower.counts.ready > 0;
@@ -149,6 +169,30 @@ test("a page and a follower end equal to the list, and read it only once", async
 
   // The reads of the page reach nodes that do not have the changes yet.
   await change("calm", followed, others(followed)[0]);
+  await assertEqualToList(cluster, look, follower);
+
+  // Old transitions add refs, and leave the stamps as they are. One node lacks them when the page reads.
+  const [early, lagging] = others(followed);
+  cluster.cutOff(early);
+  await Promise.all(AMENDED.map((artifact) => postOldRef(early, artifact)));
+  await Promise.all(AMENDED.map((artifact) => post(followed, artifact, "merged")));
+  await until("the last node has the statuses", async () => {
+    const projections = await Promise.all(AMENDED.map((artifact) => lagging.client.projection(artifact)));
+    return projections.every(({ status }) => status === "merged");
+  });
+  const amended = async (kind) => {
+    const shown = (await look())[kind];
+    return AMENDED.map((artifact) => shown[artifact]);
+  };
+  await until("the page has the statuses", async () =>
+    (await amended("projection")).every(({ status }) => status === "merged"),
+  );
+  const before = await amended("cursor");
+  cluster.cutOff(lagging);
+  await until("the page has heard of the refs", async () => {
+    return (await amended("cursor")).every((cursor, number) => !isDeepStrictEqual(cursor, before[number]));
+  });
+  cluster.heal();
   await assertEqualToList(cluster, look, follower);
 
   // A partition, with changes on both sides.
