@@ -13,8 +13,9 @@ const MADE: [&str; 3] = ["node_modules", "dist", "generated"];
 /// Checks the client for browsers and Node.js: its lints, its types, what users install, and its tests.
 ///
 /// # Errors
-/// [`Trouble::NotRun`] without npm, its registry or a browser; [`Trouble::Failed`], with what was found above it.
+/// [`Trouble::NotRun`] without npm, its registry, a browser or nginx; [`Trouble::Failed`], with what was found above it.
 pub(crate) fn check_client(program: &Path) -> Result<(), Trouble> {
+    tools::programs(&[("/usr/sbin/nginx", "nginx-light")])?;
     // The types of its calls come from the API.
     check("crates/client/npm", &["docs/openapi.json", "LICENSE"], &["lint", "build", "lint:package", "test"], program)
 }
@@ -22,7 +23,7 @@ pub(crate) fn check_client(program: &Path) -> Result<(), Trouble> {
 /// Lints the console's script and stylesheet, and runs its tests in Chromium.
 ///
 /// # Errors
-/// Like [`check_client`].
+/// Like [`check_client`], but for nginx.
 pub(crate) fn check_console(program: &Path) -> Result<(), Trouble> {
     check("tests/console", &["crates/node/src/console/assets"], &["lint", "test"], program)
 }

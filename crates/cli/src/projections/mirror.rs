@@ -88,7 +88,9 @@ pub(crate) async fn mirror(
         };
         match &failure {
             Failure::Request { error, .. } if has_gap(error) => {
+                // The next position may be refused as well, by a node that does not know the one that gave it.
                 mirror.has_gap = true;
+                sleep(TROUBLE_PAUSE).await;
                 continue;
             }
             Failure::Request { error, .. } if error.is_transient() => {}

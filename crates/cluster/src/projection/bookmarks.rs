@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Bookmark, ClosedTime, Portable, Position};
 use plimsoll_wire::peer::v1::{Tip, decode_tip};
@@ -11,7 +12,6 @@ use thiserror::Error;
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::members::roster::Watermark;
 use crate::net::link::LinkError;
 use crate::projection::anti_entropy::{RunError, run_with};
@@ -68,13 +68,25 @@ impl Cluster {
         }
     }
 
+    /// Whether a closed time names every member. One that it leaves out has joined since, and may have brought old facts.
+    pub fn is_named_by(&self, closed: &ClosedTime) -> bool {
+        closed.includes(self.node())
+            && self.context.roster.view(|peers| peers.keys().all(|node| closed.includes(*node)))
+    }
+
+    /// What other members need to know of a reader that has seen this much, and has just been told something.
+    pub fn portable(&self, seen: ClosedTime) -> Portable {
+        let end = self.context.projections.progress();
+        // No closed time of the members of `seen` proves that the facts of another one are there.
+        let latest = if self.is_named_by(&seen) { end.latest } else { UnixNanos::new(u64::MAX) };
+        Portable { seen, end: end.durable, latest }
+    }
+
     /// A position in this node's feed before which `seen` covers every fact.
     pub fn first_unseen(&self, seen: &ClosedTime) -> Result<Position, ReadError> {
-        let Context { projections, roster, .. } = &*self.context;
-        // Marks go by time alone, and a member that has joined since may have brought old facts.
-        let names_all =
-            seen.includes(self.node()) && roster.view(|peers| peers.keys().all(|node| seen.includes(*node)));
-        let sequence = if names_all { projections.marked_sequence(seen.time)? } else { 0 };
+        let projections = &self.context.projections;
+        // Marks go by time alone.
+        let sequence = if self.is_named_by(seen) { projections.marked_sequence(seen.time)? } else { 0 };
         Ok(Position { sequence, ..projections.position() })
     }
 
@@ -84,19 +96,21 @@ impl Cluster {
         let covers_end =
             |fetched: Watermark| fetched.incarnation == end.incarnation && fetched.sequence >= end.sequence;
         self.context.roster.peer(end.node, |peer| covers_end(peer.fetched)) == Some(true)
-            || (!seen.is_unknown() && promises::closed_time(&self.context).reaches(*latest, seen))
+            || promises::closed_time(&self.context).reaches(*latest, seen)
     }
 
     /// Waits until [`Cluster::has_reached`]. Promises take a heartbeat or two, and do not come while any member is away. So this also
     /// fetches what is missing from the member that gave the position. Cancel-safe.
-    pub async fn reach(&self, foreign: Foreign<'_>) {
+    pub async fn reach(&self, foreign: Foreign<'_>) -> Result<(), Unusable> {
         let fetching = async {
             loop {
-                if let Err(error) = self.fetch(foreign).await {
-                    tracing::debug!(peer = %foreign.end.node, %error, "cannot fetch what a read waits for");
-                }
-                if self.has_reached(foreign) {
-                    return;
+                match self.fetch(foreign).await {
+                    Ok(()) if self.has_reached(foreign) => return Ok(()),
+                    // Its whole feed is here, and ends before the position.
+                    Ok(()) => return Err(Unusable::Restored),
+                    Err(error) => {
+                        tracing::debug!(peer = %foreign.end.node, %error, "cannot fetch what a read waits for");
+                    }
                 }
                 sleep(POLL_INTERVAL).await;
             }
@@ -108,8 +122,8 @@ impl Cluster {
         };
         tokio::select! {
             biased;
-            () = promised => {}
-            () = fetching => {}
+            () = promised => Ok(()),
+            fetched = fetching => fetched,
         }
     }
 

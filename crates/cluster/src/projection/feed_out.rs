@@ -213,7 +213,9 @@ impl<'a> FeedSender<'a> {
             Err(error) => return Err(unreadable(&error)),
         };
         if page.has_gap {
-            self.promises.hold_until(self.context.projections.position().sequence);
+            let end = self.context.projections.position().sequence;
+            self.promises.hold_until(end);
+            self.relayed.iter_mut().for_each(|(sequence, _)| *sequence = end);
         }
         let reached = Position { sequence: page.up_to, ..at };
         if !page.facts.is_empty() {

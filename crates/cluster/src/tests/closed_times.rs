@@ -1,6 +1,6 @@
 //! Promises, closed times, and reads that wait for another member's position.
 
-use plimsoll_store::projection::{Bookmark, ClosedTime, Portable};
+use plimsoll_store::projection::{Bookmark, ClosedTime};
 use plimsoll_wire::peer::HAS_PROMISES;
 use tokio::time::{sleep, timeout};
 
@@ -20,8 +20,7 @@ fn latest(member: &Member) -> UnixNanos {
 
 /// The position of a reader that has read all of a member's feed.
 fn bookmark(member: &Member) -> Bookmark {
-    let (seen, position) = (closed(member), member.projections.position());
-    Bookmark { position, portable: Some(Portable { seen, end: position.sequence, latest: latest(member) }) }
+    Bookmark { position: member.projections.position(), portable: Some(member.cluster.portable(closed(member))) }
 }
 
 async fn all_have_closed(members: &[Member], time: UnixNanos) {
@@ -79,7 +78,7 @@ async fn a_read_gets_the_facts_of_a_dead_member_from_the_node_that_has_told_them
     let foreign = asked.cluster.foreign(&bookmark).unwrap();
     assert!(timeout(LONG, asked.cluster.reach(foreign)).await.is_err(), "it is cut off");
     asked.cluster.set_cut(false);
-    timeout(LONG, asked.cluster.reach(foreign)).await.unwrap();
+    timeout(LONG, asked.cluster.reach(foreign)).await.unwrap().unwrap();
     assert_eq!(asked.projections.fingerprint().unwrap().count, 3);
     assert!(closed(&told).time < latest(&told), "no promise has helped");
     stop_all(vec![told, asked]).await;
@@ -93,6 +92,33 @@ async fn a_position_can_be_read_at_after_its_node_has_died() {
     let bookmark = bookmark(&members[0]);
     members.remove(0).stop().await;
     assert!(members[0].cluster.has_reached(members[0].cluster.foreign(&bookmark).unwrap()));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closed_time_does_not_vouch_for_the_facts_of_a_member_that_it_does_not_name() {
+    let net = Net::default();
+    let mut members = net.start_all(&["eu", "us"]).await;
+    members[0].post("spec", "t-1").await;
+    all_have_closed(&members, latest(&members[0])).await;
+    let seen = closed(&members[0]);
+    members[1].cluster.set_cut(true);
+    members.push(net.start(Spec::new(3, "ap")).await);
+    until("it has joined", || members[0].cluster.size() == 3).await;
+    let bookmark = Bookmark { portable: Some(members[0].cluster.portable(seen)), ..bookmark(&members[0]) };
+    assert!(!members[1].cluster.has_reached(members[1].cluster.foreign(&bookmark).unwrap()));
+    stop_all(members).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_position_beyond_the_end_of_its_feed_is_refused() {
+    let members = Net::default().start_all(&["eu", "us"]).await;
+    members[0].post("spec", "t-1").await;
+    let mut bookmark = bookmark(&members[0]);
+    bookmark.portable.iter_mut().for_each(|portable| (portable.end, portable.latest) = (99, UnixNanos::new(u64::MAX)));
+    converged(&members, 1).await;
+    let foreign = members[1].cluster.foreign(&bookmark).unwrap();
+    assert_eq!(timeout(LONG, members[1].cluster.reach(foreign)).await, Ok(Err(Unusable::Restored)));
     stop_all(members).await;
 }
 

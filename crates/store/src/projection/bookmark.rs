@@ -23,7 +23,7 @@ pub struct Portable {
     pub seen: ClosedTime,
     /// The sequence at which the feed ended. An event has the present version of its artifact, which may be ahead of its position.
     pub end: u64,
-    /// No fact up to `end` has a later stamp.
+    /// No fact up to `end` has a later stamp. The greatest time if `seen` does not name all members.
     pub latest: UnixNanos,
 }
 

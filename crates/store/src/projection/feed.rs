@@ -41,8 +41,8 @@ pub struct Interest<'a> {
     pub tenant: &'a TenantId,
     /// What the ids of the artifacts begin with.
     pub prefix: &'a str,
-    /// The facts that the reader has seen at another node.
-    pub seen: Option<&'a ClosedTime>,
+    /// The facts that the reader has seen at another node. They are passed over up to a sequence.
+    pub seen: Option<&'a (ClosedTime, u64)>,
 }
 
 /// An artifact that has changed, as it is now.
@@ -101,7 +101,7 @@ impl Projections {
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
             let (first, last) = v1::decode_fact_stamps(fact)?;
-            let is_seen = seen.is_some_and(|seen| seen.covers(first, last));
+            let is_seen = seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
             if !is_seen && (v1::decode_fact_tenant(fact)? == *tenant || planted::has(Bug::TenantLeftOut)) {
                 let artifact = v1::decode_fact(fact)?.fact.artifact().clone();
                 // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
@@ -147,8 +147,8 @@ impl Projections {
         Ok(changes)
     }
 
-    /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Facts with a single
-    /// stamp of a peer do not count; all facts from before the store was opened do.
+    /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Transitions with a
+    /// single stamp of a peer do not count; all facts from before the store was opened do.
     pub fn may_have_own_after(&self, sequence: u64) -> bool {
         self.shared.own_facts_up_to.load(Ordering::SeqCst) > sequence
     }
@@ -156,6 +156,8 @@ impl Projections {
     /// A page for a peer: the facts of every tenant after a position, as far as they are durable, in order, up to about `bytes_max`
     /// bytes of them; `wanted` tells by a fact's first and last stamp whether it is among them. `None` where the position is not of
     /// this feed.
+    ///
+    /// Tombstones are always among them: one may have replaced an earlier tombstone that was wanted.
     pub async fn facts(
         &self,
         after: Position,
@@ -169,7 +171,7 @@ impl Projections {
         let mut bytes = 0;
         let followed = self.follow(after.sequence, |sequence, fact| {
             let (first, last) = v1::decode_fact_stamps(fact)?;
-            if wanted(first, last) {
+            if wanted(first, last) || v1::decode_is_tombstone(fact)? {
                 bytes += fact.len();
                 page.facts.push((sequence, fact.to_vec()));
             }

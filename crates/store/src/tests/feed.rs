@@ -26,9 +26,29 @@ async fn a_reader_from_another_node_gets_what_its_closed_time_does_not_cover() {
     for (id, node, time) in [("later", 1, 11), ("seen", 1, 10), ("of-a-newcomer", 3, 5), ("seen-too", 2, 9)] {
         absorb(&store, draft(id, id, "x"), node, time).await;
     }
-    let seen = ClosedTime::new(UnixNanos::new(10), [1, 2].map(NodeId::new));
+    let seen = (ClosedTime::new(UnixNanos::new(10), [1, 2].map(NodeId::new)), store.projections.position().sequence);
+    // The reader may have lost it again, by an event or a list of this node.
+    absorb(&store, draft("seen-but-new-here", "t", "x"), 2, 8).await;
     let interest = Interest { tenant: &store.tenant, prefix: "", seen: Some(&seen) };
-    assert_eq!(names(&store.projections.changes(interest, start).await.unwrap()), ["later", "of-a-newcomer"]);
+    let changes = store.projections.changes(interest, start).await.unwrap();
+    assert_eq!(names(&changes), ["later", "of-a-newcomer", "seen-but-new-here"]);
+}
+
+#[tokio::test]
+async fn a_peer_gets_the_tombstone_of_another_node_that_has_replaced_one_which_it_wanted() {
+    let store = Fixture::memory();
+    let start = store.projections.position();
+    absorb(&store, draft("spec", "t-1", "x"), 1, 5).await;
+    for (time, node) in [(10, 1), (20, 2)] {
+        let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(node) };
+        let fact = Fact::new(Body::Tombstone(artifact("spec")), stamp);
+        store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap();
+    }
+    absorb(&store, draft("other", "t-2", "x"), 2, 30).await;
+    let page =
+        store.projections.facts(start, usize::MAX, |first, _| first.node == NodeId::new(1)).await.unwrap().unwrap();
+    assert_eq!(page.facts.iter().map(|(sequence, _)| *sequence).collect::<Vec<_>>(), [1, 3]);
+    assert!(store.projections.may_have_own_after(2) && !store.projections.may_have_own_after(3));
 }
 
 #[tokio::test]

@@ -327,6 +327,18 @@ pub fn decode_fact_stamps(value: &[u8]) -> Result<(Timestamp, Timestamp), Record
     Ok((first.into(), last.into()))
 }
 
+/// Reads whether a fact is a tombstone, and leaves the rest.
+pub fn decode_is_tombstone(value: &[u8]) -> Result<bool, RecordError> {
+    /// The variants of [`BodyV1`], without their fields.
+    #[derive(Deserialize)]
+    enum Kind {
+        Transition,
+        Tombstone,
+    }
+    let (.., kind) = decode_start_of_fact::<(String, StampV1, StampV1, Kind)>(value)?;
+    Ok(matches!(kind, Kind::Tombstone))
+}
+
 pub fn encode_head(projection: &Projection, sequence: u64) -> Vec<u8> {
     encode(SCHEMA, &HeadV1::of(projection, sequence))
 }

@@ -190,7 +190,7 @@ impl Follower {
         self.unclosed = self.unclosed.max(page.artifacts.iter().map(|change| change.token.stamp.time).max());
         self.reader.advance(&self.app, &page);
         let ends_later = page.artifacts.last().is_some_and(|last| last.position != page.next);
-        let is_closed = self.unclosed.is_some_and(|time| self.reader.has_closed(time) == Some(true));
+        let is_closed = self.unclosed.is_some_and(|time| self.reader.has_closed(&self.app, time) == Some(true));
         let is_silent = text.is_empty() && self.heartbeat <= Instant::now();
         if ends_later || is_silent || is_closed {
             text.push_str(&self.position_event());
@@ -215,7 +215,7 @@ impl Follower {
     }
 
     fn position_event(&mut self) -> String {
-        self.unclosed.take_if(|time| self.reader.has_closed(*time) == Some(true));
+        self.unclosed.take_if(|time| self.reader.has_closed(&self.app, *time) == Some(true));
         format!("id: {}\nevent: position\ndata: {{}}\n\n", self.reader.bookmark(&self.app, self.reader.position))
     }
 
@@ -232,7 +232,7 @@ impl Follower {
 
     /// Waits until there may be something to send. The end comes first, so that a busy feed cannot hide it.
     async fn sleep(&mut self) -> FeedAction {
-        let is_closing = self.unclosed.is_some_and(|time| self.reader.has_closed(time) == Some(false));
+        let is_closing = self.unclosed.is_some_and(|time| self.reader.has_closed(&self.app, time) == Some(false));
         let until = if is_closing { self.heartbeat.min(Instant::now() + CLOSING_PAUSE) } else { self.heartbeat };
         tokio::select! {
             biased;

@@ -3,6 +3,8 @@
 //! Behind a load balancer, an event comes from one member and the read that it causes goes to another. With the position of the event, that
 //! read has at least what the event told.
 
+use std::time::Duration;
+
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
 use plimsoll_cluster::cluster::Cluster;
@@ -17,10 +19,13 @@ use crate::http::error::ApiError;
 use crate::http::extract::{Wait, parameters, preferred_wait};
 use crate::http::response::PREFERENCE_APPLIED;
 
+/// How long a read waits without `Prefer`. Even a node that lacks nothing may need a round trip to find that out.
+const WAIT_DEFAULT: Duration = Duration::from_secs(1);
+
 parameters! {
     pub(super) struct AtLeast in Query {
         /// The `id` of an event of the change feed, from any member. The response has all that this member had then. If that is not here
-        /// yet, the node waits as long as `Prefer: wait=N` allows, and then responds with 504.
+        /// yet, the node waits for a second, or as long as `Prefer: wait=N` allows, and then responds with 504.
         #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
         position: Option<Bookmark> = str::parse::<Bookmark>,
     }
@@ -64,27 +69,26 @@ impl AtLeast {
         Ok((wait.map(|wait| [(PREFERENCE_APPLIED, wait.applied())]), response).into_response())
     }
 
-    /// Waits for the position until the deadline. Without a deadline it only looks.
+    /// Waits for the position, until the deadline that the client has asked for.
     pub(super) async fn reach(&self, app: &App, caller: &Caller, deadline: Option<Instant>) -> Result<(), ApiError> {
         let Some(bookmark) = &self.position else { return Ok(()) };
         let Origin::Member(cluster, foreign) = Origin::of(app, bookmark)? else { return Ok(()) };
         if cluster.has_reached(foreign) {
             return Ok(());
         }
-        let behind = || {
-            let detail =
-                format!("this node may lack changes that node {} had at that position", bookmark.position.node);
-            ApiError::new(Kind::NotYetReplicated, detail)
-        };
-        let deadline = deadline.ok_or_else(behind)?;
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + WAIT_DEFAULT);
         let _permit = app.requests.limits.waits.acquire_as(caller)?;
         let _counted = app.metrics.waiter();
         let mut stopping = app.stopping.clone();
         tokio::select! {
             biased;
             () = stopped(&mut stopping) => Err(ApiError::stopping()),
-            () = cluster.reach(foreign) => Ok(()),
-            () = sleep_until(deadline) => Err(behind()),
+            reached = cluster.reach(foreign) => reached.map_err(gone),
+            () = sleep_until(deadline) => {
+                let node = bookmark.position.node;
+                let detail = format!("this node may lack changes that node {node} had at that position: try again");
+                Err(ApiError::new(Kind::NotYetReplicated, detail))
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Portable, Position};
+use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Position};
 use plimsoll_wire::problem::Kind;
 
 use super::position::{Origin, gone};
@@ -21,8 +21,8 @@ pub(super) struct ReaderProgress {
     seen: Option<ClosedTime>,
     /// What it has seen once the feed is read up to a sequence.
     next: (Option<ClosedTime>, u64),
-    /// What it had seen when it came from another member. These facts are passed over, up to the end that the feed had then.
-    pub(super) seen_elsewhere: Option<ClosedTime>,
+    /// What it had seen when it came from another member, and the end that the feed had then. Up to there those facts are passed over.
+    pub(super) seen_elsewhere: Option<(ClosedTime, u64)>,
 }
 
 impl ReaderProgress {
@@ -34,7 +34,10 @@ impl ReaderProgress {
             return Ok(Self { position, seen: next.0.clone(), next, seen_elsewhere: None });
         };
         let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
-            Origin::Here => (bookmark.position, None),
+            // The reader may have been in the middle of passing over what it has seen.
+            Origin::Here => {
+                (bookmark.position, bookmark.portable.clone().map(|portable| (portable.seen, portable.end)))
+            }
             // The stream would tell the whole store as it arrives.
             Origin::Member(cluster, _) if !cluster.is_ready() && next.0.as_ref().is_none_or(ClosedTime::is_unknown) => {
                 let detail = "the node is still fetching the data of the other members";
@@ -42,7 +45,7 @@ impl ReaderProgress {
             }
             Origin::Member(cluster, foreign) => {
                 let seen = foreign.seen().map_err(gone)?;
-                (cluster.first_unseen(seen)?, Some(seen.clone()))
+                (cluster.first_unseen(seen)?, Some((seen.clone(), next.1)))
             }
         };
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
@@ -72,14 +75,14 @@ impl ReaderProgress {
     }
 
     /// Whether other members would pass over the facts stamped up to a time. `None` where they take no position of this node.
-    pub(super) fn has_closed(&self, time: UnixNanos) -> Option<bool> {
-        self.seen.as_ref().map(|seen| !seen.is_unknown() && seen.time >= time)
+    pub(super) fn has_closed(&self, app: &App, time: UnixNanos) -> Option<bool> {
+        let (seen, cluster) = self.seen.as_ref().zip(app.cluster.as_ref())?;
+        Some(seen.time >= time && cluster.is_named_by(seen))
     }
 
     /// The id of an event at a position, whose data was read before this call.
     pub(super) fn bookmark(&self, app: &App, position: Position) -> Bookmark {
-        let end = app.projections.progress();
-        let portable = self.seen.clone().map(|seen| Portable { seen, end: end.durable, latest: end.latest });
+        let portable = self.seen.clone().zip(app.cluster.as_ref()).map(|(seen, cluster)| cluster.portable(seen));
         Bookmark { position, portable }
     }
 }

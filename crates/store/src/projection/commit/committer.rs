@@ -213,7 +213,8 @@ impl Group<'_> {
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.state.sequence = self.next_sequence();
         head.sequence = self.state.sequence;
-        if merged.fact.first.node == self.state.node || merged.fact.first != merged.fact.last {
+        let passes_every_filter = merged.fact.first != merged.fact.last || merged.fact.transition().is_none();
+        if merged.fact.first.node == self.state.node || passes_every_filter {
             self.state.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, &merged.fact);
