@@ -114,7 +114,8 @@ pub(crate) async fn ask(
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         DataCommand::History(arguments) => read::history(client, arguments, printer).await,
         DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
-        DataCommand::List { prefix, status, pages } => {
+        DataCommand::List { prefix, position, status, pages } => {
+            let client = &position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
             read::list(client, prefix.as_deref().unwrap_or_default(), status.as_deref(), pages, printer).await
         }
         DataCommand::Watch { prefix, from } => {

@@ -266,6 +266,9 @@ fn hints(error: &Error) -> Vec<&'static str> {
             hints.push("Check the proxy, or add the node to NO_PROXY.");
         }
         Cause::Connect(_) => hints.push("Is a node running there? Set its address with --url or PLIMSOLL_URL."),
+        Cause::UnexpectedAnswer { status, .. } if matches!(status.as_u16(), 502..=504) => {
+            hints.push("A proxy or a load balancer there has reached no node.");
+        }
         Cause::UnexpectedAnswer { .. } => hints.push("Is a Plimsoll node running there? Check --url."),
         _ => {}
     }
@@ -284,7 +287,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
             "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it."
         }
         Some(Kind::PositionGone) => {
-            "Read the list again (plimsoll list --all), then watch without --from. For events, leave out --since."
+            "Start again without the position. After `plimsoll watch` has begun, read the list with --position."
         }
         Some(Kind::UnderReplicated) if error.outcome() == Outcome::Applied => {
             "Without --ack, the command does not wait for other members."

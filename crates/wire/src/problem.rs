@@ -175,7 +175,7 @@ kinds! {
     CannotForce = "cannot-force", 409, "A full build cannot be forced now";
     /// The branch of the queue was deleted, or its name in the configuration is wrong.
     BranchNotFound = "branch-not-found", 409, "The repository does not have the branch";
-    /// The feed or the ledger cannot continue at this position. Read the list again, and follow it from there.
+    /// The feed or the ledger cannot continue at this position. Follow from now on, and then read the list again.
     PositionGone = "position-gone", 410, "The position is not valid for this node";
     /// `If-Match` or `If-None-Match: *` does not hold: the artifact has changed since it was read.
     ProjectionMoved = "projection-moved", 412, "The artifact has another version";

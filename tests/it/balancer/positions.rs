@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::net::TcpStream;
 
 use plimsoll_store::projection::Bookmark;
+use plimsoll_tests::cli::{run, text};
 use plimsoll_tests::cluster::{BOUND, until};
 use plimsoll_tests::distant_nodes::DistantNodes;
 use plimsoll_tests::node::TOKEN;
@@ -66,6 +67,24 @@ fn post(nodes: &DistantNodes, number: u8, artifact: &str, occurred_at: Option<&s
     until("the node takes the post", || nodes.client(number).post(&transition).unwrap().status == 201);
 }
 
+fn isolate(nodes: &DistantNodes, number: u8) {
+    nodes.cut_off(number);
+    until("the node is alone", || {
+        nodes.status(number)["members"].as_array().unwrap().iter().all(|member| member["connected"] == false)
+    });
+}
+
+#[test]
+fn the_mirror_keeps_a_row_that_a_node_has_not_received_and_clears_one_of_another_cluster() {
+    let (nodes, others) = (DistantNodes::start_all(2, &[]), DistantNodes::start_all(1, &[]));
+    closed_position(&nodes, 1);
+    isolate(&nodes, 2);
+    post(&nodes, 1, "ahead", None);
+    let file = nodes.folder().join("mirror.db");
+    let changed = |url: String| run(&url, &["mirror", "--once", "--sqlite", text(&file)]).json()["changed"].clone();
+    assert_eq!([nodes.url(1), nodes.url(2), others.url(1)].map(changed), [1, 0, 1]);
+}
+
 #[test]
 fn another_node_repeats_nothing_that_was_closed_and_leaves_out_nothing_that_the_first_node_lacked() {
     let nodes = DistantNodes::start_all(3, &[]);
@@ -73,10 +92,7 @@ fn another_node_repeats_nothing_that_was_closed_and_leaves_out_nothing_that_the_
         post(&nodes, 1, artifact, None);
     }
     let mut at_first = Feed::open(&nodes, 1, &closed_position(&nodes, 1));
-    nodes.cut_off(1);
-    until("the first node is alone", || {
-        nodes.status(1)["members"].as_array().unwrap().iter().all(|member| member["connected"] == false)
-    });
+    isolate(&nodes, 1);
     post(&nodes, 2, "old", Some("2001-01-01T00:00:00Z"));
     assert_eq!(nodes.client(2).send("DELETE", "/projections/retired", &[], b"").unwrap().status, 204);
     // Its stamp is greater than those of the two changes that its node lacks.
@@ -95,4 +111,7 @@ fn another_node_repeats_nothing_that_was_closed_and_leaves_out_nothing_that_the_
     nodes.start(1);
     until("the read has what the event told", || read("wait=5").status != 504);
     assert_eq!(read("").json()["status"], "open");
+    let list = |position: &str| run(&nodes.url(3), &["list", "--all", "--prefix", "al", "--position", position]);
+    assert_eq!(list(&position).json()["artifact_id"], "alone");
+    assert_ne!(list(&position.replacen(&position[..16], "0123456789abcdef", 1)).code, 0, "no member has given it");
 }

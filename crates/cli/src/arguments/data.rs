@@ -177,9 +177,12 @@ Examples:
   $ plimsoll list --prefix docs/decisions/
   $ plimsoll --output json list --all | jq -r .artifact_id")]
     List {
-        /// Only artifacts whose id begins with this text, such as `docs/decisions/`.
+        /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
         #[arg(long, value_name = "TEXT")]
         prefix: Option<String>,
+        /// List at least what the change feed had at this position, which `watch` prints when it begins. The two together miss nothing.
+        #[arg(long, value_name = "POSITION")]
+        position: Option<String>,
         /// Only artifacts with this status.
         #[arg(long)]
         status: Option<String>,
@@ -197,7 +200,7 @@ Examples:
   $ plimsoll watch --prefix docs/decisions/
   $ plimsoll --output json watch | jq -r .artifact_id")]
     Watch {
-        /// Only artifacts whose id begins with this text, such as `docs/decisions/`.
+        /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
         #[arg(long, value_name = "TEXT")]
         prefix: Option<String>,
         /// Start after this position, which an earlier `watch` with the same prefix printed, at any member.

@@ -78,7 +78,7 @@ pub(crate) async fn mirror(
         mirror.database.set_position(None)?;
         let mut changes = client.changes(None);
         changes.begin().await.map_err(Failure::request("list the artifacts"))?;
-        let changed = mirror.compare(&Source::of(&changes)).await?;
+        let changed = mirror.compare(client, &changes).await?;
         return print_changed(changed, printer);
     }
     loop {
@@ -105,8 +105,9 @@ pub(crate) async fn mirror(
 }
 
 fn print_changed(changed: usize, printer: &mut Printer) -> Result<(), Failure> {
+    let artifacts = if changed == 1 { "artifact has" } else { "artifacts have" };
     printer
-        .answer(&json!({"changed": changed}), || format!("the file is up to date: {changed} artifacts have changed"))?;
+        .answer(&json!({"changed": changed}), || format!("the file is up to date: {changed} {artifacts} changed"))?;
     printer.flush()
 }
 
@@ -145,31 +146,48 @@ impl Mirror {
         }
         let mut artifacts = BTreeSet::new();
         loop {
-            let (source, position) = (Source::of(&changes), changes.position().map(str::to_owned));
+            let position = changes.position().map(str::to_owned);
+            let is_now_portable = position.as_deref().is_some_and(is_portable);
             // Until positions were portable, a read behind a load balancer could miss what an event had told.
-            if needs_comparing || (source.is_portable && !was_portable) {
-                let changed = self.compare(&source).await?;
+            if needs_comparing || (is_now_portable && !was_portable) {
+                let changed = self.compare(client, &changes).await?;
                 self.database.set_position(position.as_deref())?;
                 print_changed(changed, printer)?;
             } else {
-                let found = source.read(artifacts).await?;
+                let found = Source::of(&changes).read(artifacts).await?;
                 self.database.write(&found, position.as_deref())?;
             }
-            (needs_comparing, was_portable) = (false, source.is_portable);
-            let first = if let Ok(first) = timeout(SETTLED_AFTER, changes.next()).await {
-                first
-            } else {
-                if changes.position().is_some_and(is_portable) == was_portable {
-                    self.database.set_position(changes.position())?;
+            (needs_comparing, was_portable) = (false, is_now_portable);
+            let first = match timeout(SETTLED_AFTER, changes.next()).await {
+                Ok(first) => first,
+                Err(_) if changes.position() == position.as_deref() => changes.next().await,
+                // The position has moved without a change.
+                Err(_) => {
+                    artifacts = BTreeSet::new();
+                    continue;
                 }
-                changes.next().await
             };
             artifacts = gather(first.map_err(failed())?, &mut changes).await.map_err(failed())?;
         }
     }
 
+    /// Whether the cluster takes the file's last position. If not, the file may have rows that no member will ever have: those of another
+    /// cluster, or from before a restore.
+    async fn is_of_this_history(&mut self, client: &Client) -> Result<bool, Failure> {
+        let Some(position) = self.database.last_position()?.filter(|position| is_portable(position)) else {
+            return Ok(false);
+        };
+        match client.changes(Some(position)).begin().await {
+            Ok(()) => Ok(true),
+            Err(error) if has_gap(&error) => Ok(false),
+            Err(error) => Err(Failure::request("list the artifacts")(error)),
+        }
+    }
+
     /// Compares the file with the listing, page by page: both are in the order of the artifacts' bytes. Returns how many have changed.
-    async fn compare(&mut self, source: &Source) -> Result<usize, Failure> {
+    async fn compare(&mut self, client: &Client, changes: &Changes) -> Result<usize, Failure> {
+        let mut source = Source::of(changes);
+        source.may_lag = source.may_lag && self.is_of_this_history(client).await?;
         let (mut changed, mut after) = (0, String::new());
         let mut query = PageQuery { limit: Some(ARTIFACTS_AT_ONCE), page: None };
         loop {
@@ -187,7 +205,7 @@ impl Mirror {
             let found = source.read(differing).await?;
             changed += self.database.write(&found, None)?;
             if page.next.is_none() {
-                self.database.set_filled()?;
+                self.database.set_compared(changes.position())?;
                 return Ok(changed);
             }
             (query.page, after) = (page.next, last.unwrap_or(after));
@@ -210,13 +228,16 @@ async fn gather(first: ChangeEvent, changes: &mut Changes) -> Result<BTreeSet<St
 /// Where artifacts are read, so that they have all that the feed has told.
 struct Source {
     client: Client,
-    /// Otherwise the node is alone, or may have an earlier release, whose 404 does not say why.
+    /// Whether the reads wait for a position.
     is_portable: bool,
+    /// Whether an unknown artifact may be on its way. Not so at a node alone, and the 404 of an earlier release does not say why.
+    may_lag: bool,
 }
 
 impl Source {
     fn of(changes: &Changes) -> Self {
-        Self { client: changes.reader(), is_portable: changes.position().is_some_and(is_portable) }
+        let is_portable = changes.position().is_some_and(is_portable);
+        Self { client: changes.reader(), is_portable, may_lag: is_portable }
     }
 
     async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
@@ -224,7 +245,7 @@ impl Source {
             let state = match self.client.projection(&artifact).await {
                 Ok(projection) => State::Projected(projection),
                 Err(error) if error.kind() == Some(Kind::NotProjected) => match error.retired_version() {
-                    None if self.is_portable => State::Unknown,
+                    None if self.may_lag => State::Unknown,
                     version => State::Retired(version.map(str::to_owned)),
                 },
                 Err(error) => return Err(Failure::request(format!("read {artifact:?}"))(error)),

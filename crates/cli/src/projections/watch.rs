@@ -13,9 +13,18 @@ pub(crate) async fn watch(
     from: Option<String>,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
+    let mut has_position = from.is_some();
     let mut changes = client.changes_with_prefix(prefix, from);
     loop {
-        match changes.next().await {
+        let next = async {
+            if !has_position {
+                changes.begin().await?;
+                printer.remark(format!("plimsoll: following from {}", changes.position().unwrap_or_default()));
+                has_position = true;
+            }
+            changes.next().await
+        };
+        match next.await {
             Ok(event) => {
                 let change = &event.change;
                 let value = json!({

@@ -14,7 +14,7 @@ pub(crate) use body::{
     BODY_BYTES_MAX, MediaType, announced_bytes, check_media_type, read_optional, read_up_to, read_whole, unreadable,
 };
 pub(crate) use callers::{Operator, ProjectionReader, TenantReader};
-pub(crate) use condition::{expectation, expected_version, matches_none, newer_than};
+pub(crate) use condition::{check_none_match, expectation, expected_version, matches_none, newer_than};
 pub(crate) use json::{from_json, submission};
 pub(crate) use parameters::{
     NoQuery, Parameters, Query, Texts, any_text, number, parameters, path, time, true_or_false,

@@ -44,7 +44,9 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     let unsettled = store.projections.contains(&store.tenant, &spec, &lost).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let shown = Position { sequence: 0, ..store.projections.position() };
-    assert_eq!(store.changes(shown).await.next.sequence, 1);
+    assert_eq!(store.facts(shown).await.unwrap().up_to, 1);
+    let unsettled = store.projections.changes(Interest { tenant: &store.tenant, prefix: "", seen: None }, shown).await;
+    assert!(matches!(unsettled, Err(ReadError::Failed(_))), "a change has the present status: {unsettled:?}");
     let refused = store.post(draft("spec", "t-3", "c")).await;
     assert!(matches!(refused, Err(WriteError::Unavailable(_))), "{refused:?}");
     store.close();

@@ -26,6 +26,9 @@ const MIGRATIONS: &str = "migrations";
 const POSITION: &str = "position";
 const READER: &str = "reader";
 
+/// Unlike `POSITION`, it stays when the file has to be compared.
+const LAST_POSITION: &str = "last_position";
+
 /// Has a value from a migration until all rows have been read again: one with the current version may still lack the new column.
 const UNFILLED: &str = "unfilled";
 
@@ -70,9 +73,17 @@ impl Database {
         self.change(|transaction| note(transaction, POSITION, position))
     }
 
-    /// Notes that all rows were compared with the store.
-    pub(super) fn set_filled(&mut self) -> Result<(), Failure> {
-        self.change(|transaction| note(transaction, UNFILLED, None))
+    /// The position at which rows were last written.
+    pub(super) fn last_position(&mut self) -> Result<Option<String>, Failure> {
+        self.within(TransactionBehavior::Deferred, |transaction| read(transaction, LAST_POSITION))
+    }
+
+    /// Notes that all rows were compared with the store, at a position.
+    pub(super) fn set_compared(&mut self, position: Option<&str>) -> Result<(), Failure> {
+        self.change(|transaction| {
+            note(transaction, LAST_POSITION, position)?;
+            note(transaction, UNFILLED, None)
+        })
     }
 
     /// Records the client that reads the store. Another client may see another tenant, whose changes were not followed.
@@ -120,6 +131,7 @@ impl Database {
             }
             if position.is_some() {
                 note(transaction, POSITION, position)?;
+                note(transaction, LAST_POSITION, position)?;
             }
             Ok(written)
         })

@@ -66,6 +66,11 @@ pub(crate) fn matches_none(headers: &HeaderMap, token: &str) -> Result<bool, Api
     })
 }
 
+/// Refuses a malformed `If-None-Match`, before a read begins to wait.
+pub(crate) fn check_none_match(headers: &HeaderMap) -> Result<(), ApiError> {
+    tags(headers, &header::IF_NONE_MATCH).map(drop)
+}
+
 /// The version in `If-None-Match` that is newer than `token`, if there is one: the client has read at a node that is ahead.
 pub(crate) fn newer_than(headers: &HeaderMap, token: Option<Token>) -> Result<Option<Token>, ApiError> {
     let Some(Tags::List(tags)) = tags(headers, &header::IF_NONE_MATCH)? else { return Ok(None) };

@@ -25,7 +25,8 @@ use crate::http::access::Caller;
 use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{
-    PREFER, ProjectionReader, Query, Wait, matches_none, newer_than, parameters, preferred_wait, segment_text,
+    PREFER, ProjectionReader, Query, Wait, check_none_match, matches_none, newer_than, parameters, preferred_wait,
+    segment_text,
 };
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL, PREFERENCE_APPLIED, entity_tag};
 
@@ -78,6 +79,7 @@ pub(super) async fn get_cursor(
     Query((Contains { contains }, at_least)): Query<(Contains, AtLeast)>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    check_none_match(&headers)?;
     let wait = preferred_wait(&headers);
     let question =
         Question { app: &app, caller, artifact, contains, headers: &headers, deadline: wait.map(Wait::deadline) };

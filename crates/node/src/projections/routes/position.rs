@@ -49,7 +49,7 @@ impl<'a> Origin<'a> {
 }
 
 pub(super) fn gone(why: Unusable) -> ApiError {
-    ApiError::new(Kind::PositionGone, format!("{why}: follow from now on, and then read the list"))
+    ApiError::new(Kind::PositionGone, format!("{why}, or it is cut short: follow from now on, and then read the list"))
 }
 
 impl AtLeast {
@@ -86,7 +86,7 @@ impl AtLeast {
             reached = cluster.reach(foreign) => reached.map_err(gone),
             () = sleep_until(deadline) => {
                 let node = bookmark.position.node;
-                let detail = format!("this node may lack changes that node {node} had at that position: try again");
+                let detail = format!("this node may lack changes that node {node} had at that position: try again, with a longer `Prefer: wait=N`");
                 Err(ApiError::new(Kind::NotYetReplicated, detail))
             }
         }

@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::http::access::Caller;
 use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
-use crate::http::extract::{ProjectionReader, Query, matches_none};
+use crate::http::extract::{ProjectionReader, Query, check_none_match, matches_none};
 use crate::http::response::{cacheable_json, entity_tag};
 
 /// Read the status of an artifact
@@ -50,6 +50,7 @@ pub(super) async fn get_projection(
     Query(at_least): Query<AtLeast>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    check_none_match(&headers)?;
     at_least.then(&app, (&caller, &headers), read(&app, &caller, artifact, &headers)).await
 }
 
