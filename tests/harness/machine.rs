@@ -46,11 +46,16 @@ pub fn takes_long() -> bool {
 /// If loopback has no such address.
 #[must_use]
 pub fn free_address() -> String {
+    own_listener().local_addr().expect("it is bound").to_string()
+}
+
+/// Listens at such an address. Binding a [`free_address`] at once could fail: a child that is being started may still hold its socket.
+pub(crate) fn own_listener() -> TcpListener {
     static TAKEN: AtomicU8 = AtomicU8::new(0);
     let [.., high, low] = std::process::id().to_be_bytes();
     // Tests that choose their own address take it from 127.0.0.0/16.
     let host = Ipv4Addr::new(127, 1 + TAKEN.fetch_add(1, Ordering::Relaxed) % 254, high, low);
-    TcpListener::bind((host, 0)).and_then(|listener| listener.local_addr()).expect("a port is free").to_string()
+    TcpListener::bind((host, 0)).expect("a port is free")
 }
 
 /// Says that a test did not run here, and why: `cargo verify` lists it.

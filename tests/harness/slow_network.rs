@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::machine::free_address;
+use crate::machine::own_listener;
 
 /// See the module. Its relays end when it is dropped.
 #[derive(Debug)]
@@ -43,8 +43,8 @@ impl SlowNetwork {
 
     /// Returns the address at which others call a site that listens at `target`.
     pub(crate) fn add_site(&mut self, site: u8, target: &str) -> String {
-        let (address, target, shared) = (free_address(), target.to_owned(), Arc::clone(&self.shared));
-        let listener = TcpListener::bind(&address).expect("the address is free");
+        let (listener, target, shared) = (own_listener(), target.to_owned(), Arc::clone(&self.shared));
+        let address = listener.local_addr().expect("it is bound").to_string();
         thread::spawn(move || {
             for caller in listener.incoming().flatten().take_while(|_| !shared.state().has_ended) {
                 let Ok(called) = TcpStream::connect(&target) else { continue };
