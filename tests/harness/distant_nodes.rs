@@ -107,7 +107,6 @@ impl DistantNodes {
             .arguments(&["--peer-listen", peer_listen, "--advertise", advertise, "--seed", &seeds.join(",")])
             .arguments(&self.arguments.iter().map(String::as_str).collect::<Vec<_>>());
         let node = start.start().expect("the node comes up");
-        self.network.set_process(number, node.process_id());
         *self.node(number) = Some(node);
     }
 

@@ -3,7 +3,6 @@
 //! Each process is called at a relay. A cut holds bytes back until it is healed, as TCP does with a network that drops packets.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 use std::sync::mpsc::channel;
@@ -29,8 +28,8 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The process of each site.
-    processes: BTreeMap<u8, u32>,
+    /// The address at which each site is called.
+    addresses: BTreeMap<u8, String>,
     cut_off: BTreeSet<u8>,
     has_ended: bool,
 }
@@ -45,21 +44,17 @@ impl SlowNetwork {
     pub(crate) fn add_site(&mut self, site: u8, target: &str) -> String {
         let (listener, target, shared) = (own_listener(), target.to_owned(), Arc::clone(&self.shared));
         let address = listener.local_addr().expect("it is bound").to_string();
+        shared.state().addresses.insert(site, address.clone());
         thread::spawn(move || {
             for caller in listener.incoming().flatten().take_while(|_| !shared.state().has_ended) {
                 let Ok(called) = TcpStream::connect(&target) else { continue };
-                let route = Arc::new(Route { called: site, socket: socket_of(&caller), caller: OnceLock::new() });
+                let route = Arc::new(Route { called: site, caller: OnceLock::new() });
                 relay(&shared, &route, &caller, &called);
                 relay(&shared, &route, &called, &caller);
             }
         });
         self.relays.push(address.clone());
         address
-    }
-
-    /// Names the process whose calls come from a site.
-    pub(crate) fn set_process(&self, site: u8, process: u32) {
-        self.shared.state().processes.insert(site, process);
     }
 
     pub(crate) fn cut_off(&self, site: u8) {
@@ -90,47 +85,23 @@ impl Shared {
 
     fn wait_while_cut(&self, route: &Route) {
         let is_cut = |state: &mut State| {
-            state.cut_off.iter().any(|site| *site == route.called || route.caller(state) == Some(*site))
+            [Some(&route.called), route.caller.get()].into_iter().flatten().any(|site| state.cut_off.contains(site))
         };
         drop(self.healed.wait_while(self.state(), is_cut));
     }
-}
 
-/// The two ends of a connection. All calls come from 127.0.0.1, so the caller is the site whose process has the socket.
-struct Route {
-    called: u8,
-    socket: Option<String>,
-    caller: OnceLock<u8>,
-}
-
-impl Route {
-    /// Looked up late: a node calls others before its start has returned its process.
-    fn caller(&self, state: &State) -> Option<u8> {
-        if let Some(site) = self.caller.get() {
-            return Some(*site);
-        }
-        let socket = self.socket.as_deref()?;
-        let has_it = |process: u32| {
-            let mut descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-            descriptors.any(|entry| fs::read_link(entry.path()).is_ok_and(|target| target.as_os_str() == socket))
-        };
-        let (site, _) = state.processes.iter().find(|(_, process)| has_it(**process))?;
-        Some(*self.caller.get_or_init(|| *site))
+    /// All calls come from 127.0.0.1. But a caller begins with `hello`, which has its own address before any other.
+    fn caller_in(&self, sent: &[u8]) -> Option<u8> {
+        let place = |address: &str| sent.windows(address.len()).position(|window| window == address.as_bytes());
+        let state = self.state();
+        state.addresses.iter().filter_map(|(site, address)| Some((place(address)?, *site))).min().map(|(_, site)| site)
     }
 }
 
-/// The socket at the other end of a connection, as `/proc` names it among the descriptors of its process.
-fn socket_of(caller: &TcpStream) -> Option<String> {
-    let ends = [caller.peer_addr().ok()?, caller.local_addr().ok()?];
-    let [theirs, ours] = ends.map(|address| format!(":{:04X}", address.port()));
-    let look = |_| {
-        let table = fs::read_to_string("/proc/net/tcp").ok()?;
-        let mut rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-        let row = rows.find(|row| row[1].ends_with(&theirs) && row[2].ends_with(&ours) && row[9] != "0")?;
-        Some(format!("socket:[{}]", row[9]))
-    };
-    // The table can leave out a row if other sockets close while it is read.
-    (0..3).find_map(look)
+/// The two ends of a connection.
+struct Route {
+    called: u8,
+    caller: OnceLock<u8>,
 }
 
 /// Passes on one direction of a connection, until it ends.
@@ -149,8 +120,16 @@ fn relay(shared: &Arc<Shared>, route: &Arc<Route>, from: &TcpStream, to: &TcpStr
     thread::spawn(move || {
         // The other end may be gone already, here and below.
         let _ = to.set_nodelay(true);
+        let mut beginning = Vec::new();
         for (due, bytes) in on_the_way {
             thread::sleep(due.saturating_duration_since(Instant::now()));
+            // No answer names an address before the caller has.
+            if route.caller.get().is_none() {
+                beginning.extend_from_slice(&bytes);
+                if let Some(site) = shared.caller_in(&beginning) {
+                    route.caller.get_or_init(|| site);
+                }
+            }
             shared.wait_while_cut(&route);
             if to.write_all(&bytes).is_err() {
                 break;
