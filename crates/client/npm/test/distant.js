@@ -1,7 +1,6 @@
-// A cluster on loopback whose nodes are far from each other, and near to their clients. It needs Linux, and no root.
+// A cluster on loopback whose nodes are far from each other, and near to their clients. It needs no root.
 
 import { once } from "node:events";
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -25,7 +24,8 @@ export class DistantNodes {
       node.peerPort = await freePort();
       const relay = createServer({ noDelay: true }, (caller) => this.#relay(caller, node));
       await once(relay.listen(0, "127.0.0.1"), "listening");
-      addresses.push(`127.0.0.1:${relay.address().port}`);
+      node.address = `127.0.0.1:${relay.address().port}`;
+      addresses.push(node.address);
       this.#relays.push(relay);
       this.nodes.push(node);
     }
@@ -63,14 +63,16 @@ export class DistantNodes {
 
   #relay(caller, node) {
     const called = connect({ port: node.peerPort, host: "127.0.0.1", noDelay: true });
-    const ports = [caller.remotePort, caller.localPort];
+    let beginning = "";
     let origin;
-    const isCut = () => {
-      if (this.#cutOff === undefined) return false;
-      origin ??= this.nodes.find((other) => hasSocket(other.process.pid, ports));
-      // Without an origin, the caller has died.
-      return [node, origin ?? this.#cutOff].includes(this.#cutOff);
-    };
+    // All calls come from 127.0.0.1. But a caller begins with `hello`, which has its own address before any other.
+    caller.on("data", (bytes) => {
+      if (origin !== undefined) return;
+      beginning += bytes.toString("latin1");
+      const named = this.nodes.filter(({ address }) => beginning.includes(address));
+      origin = named.sort((one, other) => beginning.indexOf(one.address) - beginning.indexOf(other.address))[0];
+    });
+    const isCut = () => this.#cutOff !== undefined && [node, origin].includes(this.#cutOff);
     pass(caller, called, isCut);
     pass(called, caller, isCut);
   }
@@ -87,22 +89,4 @@ function pass(from, to, isCut) {
   });
   from.on("error", () => {});
   from.on("close", () => (isCut() ? to.destroy() : onTheWay.then(() => to.end())));
-}
-
-/** Whether a process has the socket with these local and remote ports: all calls come from 127.0.0.1. */
-function hasSocket(pid, ports) {
-  const [local, remote] = ports.map((port = 0) => `:${port.toString(16).toUpperCase().padStart(4, "0")}`);
-  const rows = readFileSync("/proc/net/tcp", "utf8").split("\n");
-  const row = rows.map((line) => line.trim().split(/\s+/)).find((r) => r[1]?.endsWith(local) && r[2].endsWith(remote));
-  // A process can end, and a descriptor be closed, at any time.
-  const orNothing = (read) => {
-    try {
-      return read();
-    } catch {
-      return [];
-    }
-  };
-  const isIt = (descriptor) =>
-    orNothing(() => readlinkSync(`/proc/${pid}/fd/${descriptor}`)) === `socket:[${row?.[9]}]`;
-  return orNothing(() => readdirSync(`/proc/${pid}/fd`)).some(isIt);
 }
