@@ -86,10 +86,15 @@ pub(super) async fn check(store: &Fixture, page: usize) {
             assert!(store.projections.contains(&store.tenant, &id, &fact.id).await.unwrap());
         }
     }
-    for (sequence, fact) in log {
+    // An artifact that has only callbacks is neither projected nor retired, so the feed has nothing to tell of it.
+    let is_callback = |fact: &Fact| fact.transition().is_some_and(|transition| transition.status.is_none());
+    let told: BTreeSet<_> =
+        log.iter().filter(|(_, fact)| !is_callback(fact)).map(|(_, fact)| fact.artifact()).collect();
+    for (sequence, fact) in &log {
         let after = Position { sequence: sequence - 1, ..store.projections.position() };
         let changes = store.changes(after).await;
-        assert!(changes.artifacts.iter().any(|change| change.artifact == *fact.artifact()), "{sequence}");
+        let is_told = changes.artifacts.iter().any(|change| change.artifact == *fact.artifact());
+        assert_eq!(is_told, told.contains(fact.artifact()), "{sequence}");
         assert_eq!(changes.next, store.projections.position());
     }
 }
