@@ -19,7 +19,7 @@ pub(crate) async fn watch(
         let next = async {
             if !has_position {
                 changes.begin().await?;
-                printer.remark(format!("plimsoll: following from {}", changes.position().unwrap_or_default()));
+                printer.remark(format!("{}  following from here", changes.position().unwrap_or_default()));
                 has_position = true;
             }
             changes.next().await
