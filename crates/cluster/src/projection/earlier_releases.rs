@@ -14,13 +14,22 @@ use crate::context::Context;
 
 /// Whether a roster entry is that of a member with an earlier release.
 pub(crate) const fn is_earlier(entry: &RosterEntry) -> bool {
-    !entry.gone && entry.member.versions.newest < HAS_PLACES
+    is_member_before(entry, HAS_PLACES)
+}
+
+const fn is_member_before(entry: &RosterEntry, protocol: u16) -> bool {
+    !entry.gone && entry.member.versions.newest < protocol
 }
 
 /// Whether any member has an earlier release, connected or not.
 pub(crate) fn has_any(context: &Context) -> bool {
-    context.options.versions.newest < HAS_PLACES
-        || context.roster.view(|peers| peers.values().any(|peer| is_earlier(&peer.entry)))
+    has_any_before(context, HAS_PLACES)
+}
+
+/// Whether any member, this node included, speaks only protocols before this one.
+pub(crate) fn has_any_before(context: &Context, protocol: u16) -> bool {
+    context.options.versions.newest < protocol
+        || context.roster.view(|peers| peers.values().any(|peer| is_member_before(&peer.entry, protocol)))
 }
 
 /// The form in which a peer gets facts.

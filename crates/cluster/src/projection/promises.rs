@@ -1,8 +1,8 @@
 //! Finds out up to which time this node has every fact of the cluster: its [`ClosedTime`].
 //!
-//! Each node promises its followers: "you have all that I have stamped up to this time, and I will stamp nothing as early". The time is the
-//! latest stamp on its disk, whoever gave it, so a promise rests on no wall clock and survives a crash. The least promise of all members is
-//! closed. In an idle cluster that is the stamp of the last write; while a member is away, it stands still.
+//! Each node promises its followers: "you have all that I have stamped up to this time, and my next stamps will be later". That time is the
+//! latest stamp on its disk, from any node, so a promise needs no wall clock and survives a crash. The closed time is the minimum over all
+//! members. In an idle cluster it is the stamp of the last write; while a member is away, it stands still.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +12,10 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::ClosedTime;
 use plimsoll_wire::peer::HAS_PROMISES;
-use plimsoll_wire::peer::v1::{Promise, RosterEntry, Wanted};
+use plimsoll_wire::peer::v1::{Promise, Wanted};
 use tokio::time::sleep;
 
+use super::earlier_releases;
 use crate::context::Context;
 use crate::mutex::lock;
 
@@ -60,12 +61,7 @@ pub(crate) async fn run(context: Arc<Context>) {
 
 /// Whether every member knows promises. An earlier release makes none, and could not read the positions that rest on them.
 pub(crate) fn are_known_to_all(context: &Context) -> bool {
-    context.options.versions.newest >= HAS_PROMISES
-        && context.roster.view(|peers| peers.values().all(|peer| peer.entry.gone || knows_promises(&peer.entry)))
-}
-
-const fn knows_promises(entry: &RosterEntry) -> bool {
-    entry.member.versions.newest >= HAS_PROMISES
+    !earlier_releases::has_any_before(context, HAS_PROMISES)
 }
 
 /// The promises for one follower. Each is held back until the feed has carried the facts that it covers.
@@ -79,7 +75,8 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// The promises that are due now that the feed has reached `told`, unless the follower has them already.
     pub(crate) fn take_due(&mut self, context: &Context, follower: NodeId, wanted: &Wanted, told: u64) -> Vec<Promise> {
-        let is_understood = context.roster.peer(follower, |peer| knows_promises(&peer.entry)) == Some(true);
+        let is_understood =
+            context.roster.peer(follower, |peer| peer.entry.member.versions.newest >= HAS_PROMISES) == Some(true);
         if !is_understood || context.options.versions.newest < HAS_PROMISES {
             return Vec::new();
         }

@@ -10,7 +10,7 @@ use plimsoll_store::projection::CursorEntry;
 use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;
-use super::position::AtLeast;
+use super::position::{AtLeast, PreferWait};
 use crate::app::App;
 use crate::http::documented_problems::OfCursors;
 use crate::http::error::{ApiError, invalid};
@@ -29,8 +29,7 @@ const ARTIFACTS_MAX: usize = 1_000;
     tag = "projections",
     params(
         AtLeast,
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
-            example = "wait=5"),
+        PreferWait,
     ),
     request_body(content = CursorsRequest, content_type = "application/json", description = "At most 1 MiB."),
     responses((status = 200, description = "The versions.", body = CursorsAnswer), OfCursors),

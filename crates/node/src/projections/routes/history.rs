@@ -10,7 +10,7 @@ use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
 use super::artifact_path::ArtifactPath;
 use super::cursor::not_found;
 use super::explanation::said;
-use super::position::AtLeast;
+use super::position::{AtLeast, PreferWait};
 use super::projection;
 use super::retirement::retirement;
 use crate::app::App;
@@ -44,8 +44,7 @@ parameters! {
         Reach,
         Paging,
         AtLeast,
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
-            example = "wait=5"),
+        PreferWait,
     ),
     responses((status = 200, description = "A page of the history.", body = HistoryPage), OfCursor),
 )]

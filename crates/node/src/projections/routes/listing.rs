@@ -7,7 +7,7 @@ use plimsoll_store::projection::{ListFilter, Summary};
 use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;
-use super::position::AtLeast;
+use super::position::{AtLeast, PreferWait};
 use crate::app::App;
 use crate::http::access::Caller;
 use crate::http::documented_problems::{OfListing, OfProjectionList};
@@ -48,8 +48,7 @@ parameters! {
         Prefix,
         Paging,
         AtLeast,
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
-            example = "wait=5"),
+        PreferWait,
     ),
     responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfProjectionList),
 )]

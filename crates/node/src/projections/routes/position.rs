@@ -12,11 +12,15 @@ use plimsoll_cluster::projection::bookmarks::{Foreign, Unusable};
 use plimsoll_store::projection::Bookmark;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, sleep_until};
+use utoipa::IntoParams;
+use utoipa::openapi::ObjectBuilder;
+use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 
 use crate::app::{App, stopped};
 use crate::http::access::Caller;
 use crate::http::error::ApiError;
 use crate::http::extract::{Wait, parameters, preferred_wait};
+use crate::http::ledger::optional_header;
 use crate::http::response::PREFERENCE_APPLIED;
 
 /// How long a read waits without `Prefer`. Even a node that lacks nothing may need a round trip to find that out.
@@ -28,6 +32,17 @@ parameters! {
         /// yet, the node waits for a second, or as long as `Prefer: wait=N` allows, and then responds with 504.
         #[param(value_type = Option<String>, pattern = "^[0-9a-f]{16}-[0-9a-f]{16}-[0-9]{1,19}(-[0-9]{1,19}-[0-9a-f]{32,})?$")]
         position: Option<Bookmark> = str::parse::<Bookmark>,
+    }
+}
+
+/// Documents the header that [`AtLeast::then`] reads.
+pub(super) struct PreferWait;
+
+impl IntoParams for PreferWait {
+    fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let meaning = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.";
+        let header = ParameterBuilder::from(optional_header("Prefer", meaning, ObjectBuilder::new()));
+        vec![header.example(Some("wait=5".into())).build()]
     }
 }
 

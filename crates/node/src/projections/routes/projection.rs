@@ -10,7 +10,7 @@ use plimsoll_wire::http::v1;
 use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
 use super::cursor;
-use super::position::AtLeast;
+use super::position::{AtLeast, PreferWait};
 use crate::app::App;
 use crate::http::access::Caller;
 use crate::http::documented_problems::OfCursor;
@@ -30,8 +30,7 @@ use crate::http::response::{cacheable_json, entity_tag};
     params(
         ArtifactPath,
         AtLeast,
-        ("Prefer" = Option<String>, Header, description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50.",
-            example = "wait=5"),
+        PreferWait,
         ("If-None-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "The version that the client already has, in double quotes."),
     ),
