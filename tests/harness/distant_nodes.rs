@@ -33,7 +33,7 @@ struct Site {
 }
 
 impl DistantNodes {
-    /// Starts so many nodes, each with more arguments, and waits until all are connected and ready.
+    /// Starts the nodes, each with the extra arguments, and waits until all are connected and ready.
     ///
     /// # Panics
     /// If that does not come about.

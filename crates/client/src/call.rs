@@ -154,7 +154,7 @@ impl Client {
     }
 
     /// Like [`Self::sticky`], for the node with this id and no other. While that node is unreachable, requests fail with `other-node`,
-    /// which is retried. Nodes of earlier releases serve the requests whatever their id.
+    /// which is retried. Nodes of earlier releases ignore the id and serve every request.
     ///
     /// # Errors
     /// The id is invalid.

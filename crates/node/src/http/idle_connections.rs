@@ -71,7 +71,7 @@ impl Activity {
         self.held_up.lock().unwrap_or_else(PoisonError::into_inner).map(|since| since.elapsed())
     }
 
-    /// Has the connection given up, with whatever is not written yet.
+    /// Closes the connection, and drops the output that is not written yet.
     pub(crate) fn close(&self) {
         self.closing.notify_one();
     }

@@ -1,8 +1,8 @@
 //! Reads the body of a request before its handler begins to stream a response.
 //!
 //! nginx stops forwarding a request once the head of its response has arrived, so a handler that answers while it reads would wait for the
-//! rest in vain. Reading ahead never fails a request: a body that is too long or too slow, or finds no memory, is streamed from there on.
-//! So is one without a `Content-Length`, whose client may wait for answers before it sends more.
+//! rest for ever. Reading ahead never fails a request. If a body is too long or too slow, or memory is short, its rest is streamed.
+//! A body without a `Content-Length` is always streamed, because its client may wait for answers before it sends more.
 
 use std::time::Duration;
 
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
     use crate::http::body_memory::BodyMemory;
 
-    /// How long the reading ahead takes if each line of a body comes after so many seconds.
+    /// The seconds spent on reading ahead, for a body with the given pause before each line.
     async fn seconds_for(pauses_s: &[u64]) -> u64 {
         let lines = stream::iter(pauses_s.to_vec()).then(|pause_s| async move {
             tokio::time::sleep(Duration::from_secs(pause_s)).await;
