@@ -25,73 +25,76 @@ pub(super) fn flaky() -> (Arc<Hooked>, Countdown) {
     (Arc::new(Hooked { on_read: Box::new(on_read), ..Hooked::default() }), countdown)
 }
 
-/// An artifact that was retired and came back, with more refs than its head holds, in a store just opened.
+/// An artifact that was retired and came back, with more refs than its head holds, in a store just opened. Its writer is idle, so
+/// every further read belongs to a write.
 async fn revived() -> (Countdown, Fixture) {
     let (engine, countdown) = flaky();
-    let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
+    let store = Fixture::paused(Arc::clone(&engine) as Arc<dyn Engine>);
     store.accept(draft("a", "t-0", "x")).await;
     store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await.unwrap();
     let refs = (0..6).map(|key| pending(&key.to_string())).collect();
     store.accept(with_refs(draft("a", "t-1", "x"), refs)).await;
-    store.close();
-    let store = Fixture::on(engine);
+    store.stop().await;
+    let store = Fixture::paused(engine);
+    // Paused time passes only once the writer has loaded its filter of keys, and waits for requests.
+    tokio::time::sleep(SYNC).await;
     (countdown, store)
 }
 
 /// Fails each read of a write in turn, until there is none left to fail; tells how many there were.
-async fn fail_each_read(write: impl AsyncFn(&Fixture) -> Outcome) -> usize {
+async fn fail_each_read(write: impl AsyncFn(&Fixture) -> Vec<Outcome>) -> usize {
     for nth in 1.. {
         let (countdown, store) = revived().await;
         let before = store.projections.fingerprint().unwrap();
         countdown.store(nth, Ordering::SeqCst);
-        let outcome = write(&store).await;
+        let outcomes = write(&store).await;
         let has_failed = countdown.swap(0, Ordering::SeqCst) == 0;
-        match outcome {
-            // The writer loads its filter of keys meanwhile, and that read may have been the one.
-            Ok(_) if has_failed => continue,
-            Ok(_) => return nth - 1,
-            Err(_) => {}
+        match outcomes[..] {
+            [Ok(_)] if !has_failed => return nth - 1,
+            [Err(WriteError::Read(_))] if has_failed => {}
+            // A delivery reads the watermark after its fact is merged, and reports that failure as an outcome of its own.
+            [Ok(_), Err(WriteError::Read(_))] if has_failed => continue,
+            _ => panic!("read {nth}, failed: {has_failed}: {outcomes:?}"),
         }
-        assert!(matches!(outcome, Err(WriteError::Read(_))), "{outcome:?}");
         assert_eq!(store.projections.fingerprint().unwrap(), before, "read {nth}");
         anti_entropy::check(&store);
         packs::check(&store, 3).await;
         let again = write(&store).await;
-        assert!(again.is_ok(), "read {nth}: {again:?}");
+        assert!(matches!(again[..], [Ok(_)]), "read {nth}: {again:?}");
         packs::check(&store, 3).await;
         anti_entropy::check(&store);
     }
     unreachable!("a write reads so and so often")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_retirement_that_cannot_be_decided_leaves_nothing() {
     let reads = fail_each_read(async |store| {
-        store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await
+        vec![store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await]
     });
     assert!(reads.await >= 5, "head, tombstone, its pack, usage and refs are read");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_transition_that_cannot_be_decided_leaves_nothing() {
     let reads = fail_each_read(async |store| {
-        store.post(with_refs(draft("a", "t-2", "y"), vec![resolved("1", 7), pending("new")])).await
+        vec![store.post(with_refs(draft("a", "t-2", "y"), vec![resolved("1", 7), pending("new")])).await]
     });
-    // The identity is read only until the writer has loaded its filter of keys.
+    // The filter of keys saves the read of a new identity.
     assert!(reads.await >= 4, "head, two refs and usage are read");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_earlier_time_that_cannot_be_decided_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         let refs = (0..6).map(|key| pending(&key.to_string())).collect();
-        store.post(order::at(1, with_refs(draft("a", "t-1", "x"), refs))).await
+        vec![store.post(order::at(1, with_refs(draft("a", "t-1", "x"), refs))).await]
     });
     assert!(reads.await >= 9, "the fact, its head, its refs and the history are read");
 }
 
 /// A fact that is joined with a known one, and makes the past another one.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fact_of_a_peer_that_cannot_be_merged_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         // The clock stands still: the tombstone has the second stamp, the transition the third.
@@ -101,25 +104,25 @@ async fn a_fact_of_a_peer_that_cannot_be_merged_leaves_nothing() {
         let fact = Fact::new(Body::Transition(transition), earlier);
         let facts = vec![(1, StoredFact { tenant: store.tenant.clone(), fact })];
         let delivery = Delivery { peer: NodeId::new(9), incarnation: 1, after: 0, facts, up_to: 1 };
-        store.projections.receive(delivery).await.unwrap().remove(0)
+        store.projections.receive(delivery).await.unwrap()
     });
     assert!(reads.await >= 8, "identity, its fact, head, refs, history, usage and its pack are read");
 }
 
 /// The same fact, found to be missing.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_missing_fact_that_cannot_be_merged_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
         let transition = post(with_refs(draft("a", "t-1", "x"), vec![pending("1")])).submission.transition;
         let fact = Fact::new(Body::Transition(transition), earlier);
-        store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap().remove(0)
+        store.projections.absorb(vec![StoredFact { tenant: store.tenant.clone(), fact }]).await.unwrap()
     });
     assert!(reads.await >= 8, "identity, its fact, head, refs, history, usage and its pack are read");
 }
 
 /// A fact that takes a transition id over from another artifact: both change, or neither.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failed_merge_of_a_reused_transition_id_changes_nothing() {
     let reads = fail_each_read(async |store| {
         let earlier = Timestamp { time: UnixNanos::new(START + 1), node: NodeId::new(9) };
@@ -127,13 +130,13 @@ async fn a_failed_merge_of_a_reused_transition_id_changes_nothing() {
         let fact = Fact::new(Body::Transition(transition), earlier);
         let facts = vec![(1, StoredFact { tenant: store.tenant.clone(), fact })];
         let delivery = Delivery { peer: NodeId::new(9), incarnation: 1, after: 0, facts, up_to: 1 };
-        store.projections.receive(delivery).await.unwrap().remove(0)
+        store.projections.receive(delivery).await.unwrap()
     });
     assert!(reads.await >= 8, "both heads, the identity, its fact and pack, history, refs and usage are read");
 }
 
 /// Some of its transitions may have gone before the read that fails.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_purge_that_cannot_be_finished_goes_on_later() {
     for nth in 1.. {
         let (countdown, store) = revived().await;
