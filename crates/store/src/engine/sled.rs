@@ -18,12 +18,17 @@
 //! - A segment returns to use when all its pages were rewritten. Those mostly stale are cleaned by the periodic flusher
 //!   and by nothing else; it is off, as every group is flushed, and was measured to change nothing: a mix of few
 //!   changing and many resting rows occupies 12 to 14 times its size with it and without, even writes 4 times.
+//! - A failed write of the log may wake no thread that waits for it, and closing panics if its sync fails: see `watchdog`.
 //! - A damaged directory makes it panic, in `open` and in reads. Both are contained here and told as damage.
 //! - The lock is `flock` on `db`, and a failure to get it is told as text. Dropped handles may hold it for a moment
 //!   through sled's thread pool, so opening tries for a while.
 //!
 //! Memory: the page cache of [`EngineOptions::cache_bytes`], an index of every page, and a few segments of 512 KiB. In
 //! practice that is about the size of the data after opening.
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests;
+mod watchdog;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -36,6 +41,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use self::watchdog::Watchdog;
 use super::reopening::Reopenable;
 use super::{
     Batch, Direction, Engine, EngineError, EngineOptions, KeyRange, Rows, Table, catch_panic, create_directory,
@@ -55,6 +61,8 @@ pub struct Sled {
 
 struct Files {
     database: ::sled::Db,
+    /// Dropped after `database`, which flushes when it is dropped.
+    _watchdog: Watchdog,
     /// sled's log, on a descriptor of our own that has been open since before the first write, so that a sync of it
     /// reports every write the kernel failed at.
     log: File,
@@ -88,6 +96,7 @@ impl Files {
         let database = open_patiently(directory, options)?;
         let log = OpenOptions::new().read(true).write(true).open(directory.join("db"))?;
         let files = Self {
+            _watchdog: Watchdog::start(&database)?,
             database,
             log,
             directory: directory.to_path_buf(),

@@ -1,0 +1,54 @@
+//! sled on a disk that begins to fail.
+
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::symlink;
+use std::sync::{Arc, mpsc};
+
+use ::sled::{BatchManifest, LogKind, PageId};
+use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
+
+use super::*;
+
+const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 8 << 20 };
+
+/// The page id with which sled marks the head of a batch.
+const BATCH_MANIFEST_PID: PageId = PageId::MAX - 666;
+
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+fn put(engine: &Sled, key: &[u8]) {
+    let mut batch = Batch::default();
+    batch.put(Table::Head, key.to_vec(), b"value".to_vec());
+    engine.commit(batch).unwrap();
+}
+
+#[test]
+fn a_sync_that_waits_for_a_failing_write_ends_and_the_engine_can_be_reopened() {
+    // The log is a file in memory, where writes fail once it is sealed.
+    let folder = tempfile::tempdir().unwrap();
+    let (log, path) = (memfd_create("db", MemfdFlags::ALLOW_SEALING).unwrap(), folder.path().join("db"));
+    symlink(format!("/proc/self/fd/{}", log.as_raw_fd()), &path).unwrap();
+    let engine = Arc::new(Sled::open(folder.path(), OPTIONS).unwrap());
+    put(&engine, b"before");
+    engine.sync().unwrap();
+
+    // An open reservation, as at the head of each batch, delays the write until the sync waits for it.
+    let files = engine.files.files().unwrap();
+    let sled_log = &files.database.context.pagecache.log;
+    let head = sled_log.reserve(LogKind::Skip, BATCH_MANIFEST_PID, &BatchManifest::default(), &::sled::pin()).unwrap();
+    let (syncing, (tell, synced)) = (Arc::clone(&engine), mpsc::channel());
+    thread::spawn(move || tell.send(syncing.sync()));
+    assert!(synced.recv_timeout(Duration::from_millis(100)).is_err(), "the sync waits");
+    fcntl_add_seals(&log, SealFlags::WRITE).unwrap();
+    head.abort().unwrap();
+    drop(files);
+    assert!(matches!(synced.recv_timeout(WAIT_MAX).expect("the sync ends"), Err(EngineError::Io(_))));
+
+    let written = fs::read(&path).unwrap();
+    fs::remove_file(&path).unwrap();
+    fs::write(&path, written).unwrap();
+    engine.reopen().unwrap();
+    assert!(engine.get(Table::Head, b"before").unwrap().is_some());
+    put(&engine, b"after");
+    engine.sync().unwrap();
+}
