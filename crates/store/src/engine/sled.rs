@@ -19,6 +19,7 @@
 //!   and by nothing else; it is off, as every group is flushed, and was measured to change nothing: a mix of few
 //!   changing and many resting rows occupies 12 to 14 times its size with it and without, even writes 4 times.
 //! - A failed write of the log may wake no thread that waits for it, and closing panics if its sync fails: see `watchdog`.
+//! - A failed write of a blob leaves a gap in the log, and no flush ends after it: see `closing`.
 //! - A damaged directory makes it panic, in `open` and in reads. Both are contained here and told as damage.
 //! - The lock is `flock` on `db`, and a failure to get it is told as text. Dropped handles may hold it for a moment
 //!   through sled's thread pool, so opening tries for a while.
@@ -26,6 +27,7 @@
 //! Memory: the page cache of [`EngineOptions::cache_bytes`], an index of every page, and a few segments of 512 KiB. In
 //! practice that is about the size of the data after opening.
 
+mod closing;
 #[cfg(all(test, target_os = "linux"))]
 mod tests;
 mod watchdog;
@@ -71,6 +73,8 @@ struct Files {
     synced_blobs: Mutex<BTreeSet<OsString>>,
     /// Whether a commit or a sync failed; nothing is written after.
     failed: AtomicBool,
+    /// Held to apply a batch and to flush, so that no flush begins after a batch has failed. sled runs only one of them at a time anyway.
+    writing: Mutex<()>,
 }
 
 impl Sled {
@@ -102,6 +106,7 @@ impl Files {
             directory: directory.to_path_buf(),
             synced_blobs: Mutex::default(),
             failed: AtomicBool::new(false),
+            writing: Mutex::default(),
         };
         files.sync_layout()?;
         Ok(files)
@@ -151,6 +156,20 @@ impl Files {
         }
         catch_panic(write).inspect_err(|_| self.failed.store(true, Ordering::Release))
     }
+
+    /// As [`Files::fenced`], for a write of sled's own.
+    fn write<T>(&self, write: impl FnOnce(&::sled::Db) -> ::sled::Result<T>) -> Result<(), EngineError> {
+        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.fenced(|| write(&self.database).map(drop).map_err(translate))
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        if *self.failed.get_mut() {
+            closing::wait_for_log(&self.database);
+        }
+    }
 }
 
 impl std::fmt::Debug for Sled {
@@ -194,16 +213,14 @@ impl Engine for Sled {
             }
         }
         let files = self.files.files()?;
-        files.fenced(|| {
-            files.database.apply_batch(writes).map_err(translate)?;
-            files.sync_new_blobs()
-        })
+        files.write(|database| database.apply_batch(writes))?;
+        files.fenced(|| files.sync_new_blobs())
     }
 
     fn sync(&self) -> Result<(), EngineError> {
         let files = self.files.files()?;
+        files.write(|database| database.flush())?;
         files.fenced(|| {
-            files.database.flush().map_err(translate)?;
             files.sync_new_blobs()?;
             Ok(files.log.sync_data()?)
         })

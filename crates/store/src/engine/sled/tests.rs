@@ -4,15 +4,13 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::symlink;
 use std::sync::{Arc, mpsc};
 
-use ::sled::{BatchManifest, LogKind, PageId};
+use ::sled::{BatchManifest, LogKind};
 use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 
+use super::closing::BATCH_MANIFEST_PID;
 use super::*;
 
 const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 8 << 20 };
-
-/// The page id with which sled marks the head of a batch.
-const BATCH_MANIFEST_PID: PageId = PageId::MAX - 666;
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -51,4 +49,23 @@ fn a_sync_that_waits_for_a_failing_write_ends_and_the_engine_can_be_reopened() {
     assert!(engine.get(Table::Head, b"before").unwrap().is_some());
     put(&engine, b"after");
     engine.sync().unwrap();
+}
+
+#[test]
+fn reopening_and_closing_end_after_a_blob_could_not_be_written() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Sled::open(folder.path(), OPTIONS).unwrap();
+    fs::remove_dir(folder.path().join("blobs")).unwrap();
+    let mut batch = Batch::default();
+    batch.put(Table::Head, b"blob".to_vec(), vec![0; Sled::VALUE_BYTES_MAX]);
+    assert!(matches!(engine.commit(batch), Err(EngineError::Io(_))));
+
+    let (tell, ended) = mpsc::channel();
+    thread::spawn(move || {
+        let outcomes = (engine.sync(), engine.reopen());
+        drop(engine);
+        tell.send(outcomes)
+    });
+    let outcomes = ended.recv_timeout(WAIT_MAX).expect("they end");
+    assert!(matches!(outcomes, (Err(EngineError::Io(_)), Err(EngineError::InUse))), "{outcomes:?}");
 }
