@@ -30,7 +30,7 @@ const MAP: &[(&str, &[&str])] = &[
 
 /// What may be named below one place only: a word, and the path its uses must begin with.
 const ONLY_HERE: &[(&str, &[&str])] = &[
-    ("sled::", &["crates/store/src/engine/sled.rs"]),
+    ("sled::", &["crates/store/src/engine/sled"]),
     ("redb::", &["crates/store/src/engine/redb.rs"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),

@@ -28,7 +28,8 @@
 //! practice that is about the size of the data after opening.
 
 mod closing;
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests;
 mod watchdog;
 
