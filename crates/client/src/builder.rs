@@ -75,7 +75,7 @@ impl Builder {
         self
     }
 
-    /// The timeout for a connection. The default is 3 s. Keep it below `timeout`: the outcome of a write is unknown
+    /// The timeout for a connection, without the lookup of its name. The default is 3 s. Keep it below `timeout`: the outcome of a write is unknown
     /// after a missing response, but not after a failed connection.
     #[must_use]
     pub const fn connect_timeout(mut self, timeout: Duration) -> Self {

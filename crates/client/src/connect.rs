@@ -90,7 +90,7 @@ impl tower::Service<Uri> for Connector {
                 let secured = https.connect((&host, port), |host, port| connect.connect(host, port)).await?;
                 Ok(Box::new(secured) as Box<dyn Connection>)
             };
-            match tokio::time::timeout(timeout, connecting).await {
+            match plimsoll_dial::within(timeout, connecting).await {
                 Ok(connection) => Ok(Pooled(TokioIo::new(connection?))),
                 Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, format!("not connected within {timeout:?}"))),
             }

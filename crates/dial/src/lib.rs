@@ -14,19 +14,59 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
+use tokio::sync::watch;
+use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
 /// The head start of an address over the next one: the *Connection Attempt Delay* of RFC 8305, section 8.
 pub const HEAD_START: Duration = Duration::from_millis(250);
 
+/// The timeout of a name lookup. A resolver waits 5 s for each name server that is down, and does so again for each search domain.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
+
+tokio::task_local! {
+    /// Tells [`within`] whether a name is being looked up.
+    static IS_LOOKING_UP: watch::Sender<bool>;
+}
+
+/// A timeout for work that makes a connection. It does not run while [`connect`] looks up a name, and begins anew afterwards.
+///
+/// # Errors
+/// The time is over.
+pub async fn within<Work: Future>(time_max: Duration, connecting: Work) -> Result<Work::Output, Elapsed> {
+    let (tell, mut told) = watch::channel(false);
+    let timer = async {
+        loop {
+            timeout(time_max, told.wait_for(|is_looking_up| *is_looking_up)).await.map(drop)?;
+            drop(told.wait_for(|is_looking_up| !is_looking_up).await);
+        }
+    };
+    tokio::select! {
+        biased;
+        connected = IS_LOOKING_UP.scope(tell, connecting) => Ok(connected),
+        elapsed = timer => elapsed,
+    }
+}
+
+/// Runs a lookup with its own timeout.
+async fn look_up<Found>(lookup: impl Future<Output = io::Result<Found>>) -> io::Result<Found> {
+    // Outside of `within` there is no timer to tell.
+    let tell = |is_looking_up| IS_LOOKING_UP.try_with(|timer| timer.send_replace(is_looking_up)).is_ok();
+    tell(true);
+    let found = timeout(LOOKUP_TIME_MAX, lookup).await;
+    tell(false);
+    let too_slow = format!("the name was not found within {} s", LOOKUP_TIME_MAX.as_secs());
+    found.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, too_slow))?
+}
+
 /// Connects to a host and a port, and switches Nagle's delay off: messages are written whole, so there is nothing to wait for.
 ///
-/// It has no timeout but the operating system's.
+/// Only the lookup has a timeout: see [`within`].
 ///
 /// # Errors
 /// The name cannot be looked up, or none of its addresses can be connected to: the error of the first one.
 pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
-    let stream = race(in_turn(lookup_host(address).await?), TcpStream::connect).await?;
+    let stream = race(in_turn(look_up(lookup_host(address)).await?), TcpStream::connect).await?;
     // It fails where the other side is gone already, which the connection will tell.
     let _ = stream.set_nodelay(true);
     Ok(stream)
@@ -110,6 +150,34 @@ mod tests {
         assert_eq!((winner, took.as_millis()), (Ok(address("10.0.0.1:1")), 10));
         assert_eq!(won(&["10.0.0.2:1", "10.1.0.2:1"]).await.0, Err("10.0.0.2:1".to_owned()));
         assert_eq!(won(&[]).await.0, Err("the name has no address".to_owned()));
+    }
+
+    /// Connects with a timeout of one second. Returns the outcome, and the seconds that it took.
+    async fn connect_after(lookup: Duration, connection: Duration) -> (&'static str, u64) {
+        let begun = Instant::now();
+        let connecting = async {
+            look_up(async {
+                sleep(lookup).await;
+                Ok(())
+            })
+            .await?;
+            sleep(connection).await;
+            io::Result::Ok(())
+        };
+        let outcome = match within(Duration::from_secs(1), connecting).await {
+            Ok(Ok(())) => "connected",
+            Ok(Err(_)) => "no lookup",
+            Err(_) => "no connection",
+        };
+        (outcome, begun.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_lookup_does_not_count_as_a_slow_connection() {
+        let [five_seconds, minute] = [5, 60].map(Duration::from_secs);
+        assert_eq!(connect_after(five_seconds, Duration::from_millis(900)).await, ("connected", 5));
+        assert_eq!(connect_after(five_seconds, minute).await, ("no connection", 6));
+        assert_eq!(connect_after(minute, Duration::ZERO).await, ("no lookup", 30));
     }
 
     #[test]

@@ -10,7 +10,6 @@ use std::time::Duration;
 use http::Uri;
 use plimsoll_cluster::net::{Connector, Stream};
 use plimsoll_dial::https::Https;
-use tokio::time::timeout;
 
 pub(crate) use connection::{Answer, Connection, Keep, Unanswered};
 pub(crate) use url::Url;
@@ -33,7 +32,7 @@ impl Dialer {
         if url.is_https() && https.is_none() {
             return Err(io::Error::other("the system has no usable certificate authorities").into());
         }
-        let connecting = timeout(CONNECT_TIME_MAX, connect(&*self.connector, https, url.server()));
+        let connecting = plimsoll_dial::within(CONNECT_TIME_MAX, connect(&*self.connector, https, url.server()));
         Connection::over(connecting.await.map_err(io::Error::from)??).await
     }
 }
