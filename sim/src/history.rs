@@ -175,12 +175,32 @@ pub struct Observations {
     pub packages: PackagesSeen,
 }
 
+/// What a client wants of the cluster, beyond what a node can do alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Service {
+    /// A decision on a write to the ledger.
+    Ledger,
+    /// A transition that another node has accepted.
+    Replication,
+}
+
+/// One request for a service, at one node.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Attempt {
+    pub(crate) service: Service,
+    pub(crate) node: u8,
+    pub(crate) asked: Duration,
+    pub(crate) told: Duration,
+    pub(crate) has_succeeded: bool,
+}
+
 /// The observations of all clients of a run.
 #[derive(Debug, Default)]
 pub struct History {
     seen: Mutex<Observations>,
     git_logs: Mutex<GitLogs>,
     followed: Mutex<Followed>,
+    attempts: Mutex<Vec<Attempt>>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -197,6 +217,10 @@ impl History {
 
     pub(crate) fn followed(&self) -> MutexGuard<'_, Followed> {
         self.followed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
+        self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A client has come to its end.

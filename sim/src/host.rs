@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -66,6 +66,8 @@ struct State {
     /// A copy of a disk, and the node it is of.
     backup: Mutex<Option<(String, Disk)>>,
     clock: Mutex<HostClock>,
+    /// When a node first started here with a wrong clock.
+    first_wrong_start: OnceLock<Duration>,
     sync_ms: AtomicU64,
     is_stalled: AtomicBool,
     is_low: AtomicBool,
@@ -119,6 +121,7 @@ impl Host {
                 files: scenario.needs_files().then(Files::new).transpose()?,
                 backup: Mutex::default(),
                 clock: Mutex::default(),
+                first_wrong_start: OnceLock::new(),
                 sync_ms: AtomicU64::new(SYNC_MS),
                 is_stalled: AtomicBool::default(),
                 is_low: AtomicBool::default(),
@@ -340,10 +343,21 @@ impl Host {
         Ok(node)
     }
 
+    pub(crate) fn first_wrong_start(&self) -> Option<Duration> {
+        self.state.first_wrong_start.get().copied()
+    }
+
     async fn platform(&self) -> anyhow::Result<Platform> {
         let start = self.state.starts.fetch_add(1, Ordering::Relaxed);
         let (clock, low, disk) = (Arc::clone(&self.state), Arc::clone(&self.state), Arc::clone(&self.state));
-        let wall_clock = move || unix_nanos(lock(&clock.clock).shows(true_time()));
+        let is_started = AtomicBool::new(false);
+        let wall_clock = move || {
+            let shown = lock(&clock.clock).shows(true_time());
+            if !is_started.swap(true, Ordering::Relaxed) && shown != true_time() {
+                clock.first_wrong_start.get_or_init(|| turmoil::sim_elapsed().unwrap_or_default());
+            }
+            unix_nanos(shown)
+        };
         let sync = move || -> Pin<Box<dyn Future<Output = ()> + Send>> {
             let disk = Arc::clone(&disk);
             Box::pin(async move {

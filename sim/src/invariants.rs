@@ -1,6 +1,7 @@
 //! What must be true of every run, one property a file. Each is given what clients saw, what the nodes show once
 //! they have come to rest, and which disks were lost.
 
+pub(crate) mod available;
 pub mod bounded;
 pub mod converge;
 pub mod fenced;
@@ -14,6 +15,7 @@ pub mod once;
 mod ordered;
 pub mod private;
 pub(crate) mod reported;
+pub(crate) mod timely;
 pub mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,7 +108,7 @@ pub struct Run {
     pub damages: Vec<Damage>,
     /// Nodes whose clocks were never touched.
     pub right_clocks: BTreeSet<u8>,
-    /// Nodes whose clocks were far off, from when to when, while nothing else went wrong.
+    /// Nodes that started with clocks that were far off, and had them from when to when, while nothing else went wrong.
     pub far_off: Vec<(u8, Duration, Duration)>,
     /// How far ahead of a node's clock a fact may lie. In a run with long steps, it includes up to 5 ms for them.
     pub drift_max: Duration,
@@ -156,7 +158,7 @@ pub fn is_retired(artifact: &str) -> bool {
 pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 
 /// All of them but *live*, which is judged where a run does not come to its end, *green* and *reported*, which need queues,
-/// *ordered*, which needs git logs, and *followed*, which is judged at each switch of nodes.
+/// *ordered*, which needs git logs, *timely* and *available*, which need the faults, and *followed*, which is judged at each switch of nodes.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),
     ("keep", keep::broken),

@@ -20,7 +20,7 @@ use turmoil::{Builder, Sim};
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, broken, broken_in_logs, fenced, green, is_retired, reported};
+use crate::invariants::{Run, available, broken, broken_in_logs, fenced, green, is_retired, reported, timely};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::trace::set_now;
@@ -195,6 +195,11 @@ fn judged(
     verdict.broken.append(&mut broken(&run));
     let git_logs = std::mem::take(&mut *history.git_logs());
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
+    let first_wrong_start = hosts.iter().filter_map(Host::first_wrong_start).min().unwrap_or(Duration::MAX);
+    let of_stamps = timely::broken(&run, first_wrong_start).into_iter();
+    verdict.broken.extend(of_stamps.map(|what| Broken { promise: "timely", what }));
+    let of_attempts = available::broken(plan, &history.attempts()).into_iter();
+    verdict.broken.extend(of_attempts.map(|what| Broken { promise: "available", what }));
     let of_follower = std::mem::take(&mut history.followed().broken).into_iter();
     verdict.broken.extend(of_follower.map(|what| Broken { promise: "followed", what }));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));
@@ -222,18 +227,26 @@ fn right_clocks(plan: &Plan) -> BTreeSet<u8> {
     (1..=plan.scenario.nodes()).filter(|node| !is_touched(node)).collect()
 }
 
-/// Nodes whose clocks are off by more than twice the bound, from when to when, if nothing but that happens in the run, and to one of
-/// three nodes or more: then the others can tell.
+/// Nodes that start with a clock that is off by more than twice the bound, and run with it from when to when, if nothing else happens in the
+/// run, and only to one of three nodes or more: then the others can tell. A node whose clock is stepped while it runs keeps its time.
 fn far_off(plan: &Plan, drift_max: Duration) -> Vec<(u8, Duration, Duration)> {
-    let set = |event: &Event| match event.fault {
-        Fault::Clock { host, ahead_ms } => Some((host, event.at, Duration::from_millis(ahead_ms.unsigned_abs()))),
+    let host_of_event = |event: &Event| match event.fault {
+        Fault::Clock { host, .. } | Fault::Crash { host, .. } | Fault::Restart(host) => Some(host),
         _ => None,
     };
-    let Some(sets) = plan.faults.iter().map(set).collect::<Option<Vec<_>>>() else { return Vec::new() };
-    if plan.scenario.nodes() < 3 || sets.windows(2).any(|pair| pair[0].0 != pair[1].0) {
+    let hosts = plan.faults.iter().map(host_of_event).collect::<Option<BTreeSet<u8>>>();
+    if plan.scenario.nodes() < 3 || hosts.is_none_or(|hosts| hosts.len() != 1) {
         return Vec::new();
     }
-    let ends = sets.iter().skip(1).map(|(_, at, _)| *at).chain([plan.scenario.lasting]);
-    let far = sets.iter().zip(ends).filter(|((.., off), _)| *off > 2 * drift_max);
-    far.map(|((host, from, _), until)| (*host, *from, until)).collect()
+    let (mut off, mut is_down, mut far) = (Duration::ZERO, false, Vec::new());
+    let ends = plan.faults.iter().skip(1).map(|event| event.at).chain([plan.scenario.lasting]);
+    for (event, until) in plan.faults.iter().zip(ends) {
+        match event.fault {
+            Fault::Clock { ahead_ms, .. } => off = Duration::from_millis(ahead_ms.unsigned_abs()),
+            Fault::Restart(host) if is_down && off > 2 * drift_max => far.push((host, event.at, until)),
+            _ => {}
+        }
+        is_down = matches!(event.fault, Fault::Crash { .. }) || (is_down && !matches!(event.fault, Fault::Restart(_)));
+    }
+    far
 }

@@ -37,6 +37,14 @@ impl Clock {
         written.and_then(|()| fs::rename(&fresh, &self.file)).expect("a clock can be set");
     }
 
+    /// From now on, each sync of those nodes takes this much longer.
+    ///
+    /// # Panics
+    /// If the file cannot be written.
+    pub fn delay_syncs(&self, delay_ms: u64) {
+        fs::write(self.file.with_extension("sync"), delay_ms.to_string()).expect("the delay can be set");
+    }
+
     /// A start of a node that sees the time by it.
     #[must_use]
     pub fn given_to(&self, start: Start) -> Start {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -13,6 +14,9 @@ use crate::node::{Answer, Client};
 
 /// The bytes of a token before its digest: the stamp.
 const STAMP_BYTES: usize = 52;
+
+/// `max_drift_ms`, as it is by default.
+const DRIFT_MAX: Duration = Duration::from_millis(500);
 
 /// What came of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,10 +74,10 @@ pub struct Record {
     pub transition: Value,
     /// What came of it.
     pub outcome: Outcome,
-    /// When it was sent, in steps of the history.
-    pub begun: u64,
+    /// When it was sent, by the monotonic clock.
+    pub begun: Instant,
     /// When its answer was there.
-    pub ended: u64,
+    pub ended: Instant,
 }
 
 impl Record {
@@ -104,10 +108,8 @@ impl<'a> Ref<'a> {
 /// What clients saw.
 #[derive(Debug, Default)]
 pub struct History {
-    steps: AtomicU64,
     records: Mutex<Vec<Record>>,
     tombstones: AtomicU64,
-    has_wrong_clocks: bool,
 }
 
 /// What a node holds in the end.
@@ -132,21 +134,14 @@ pub struct Artifact {
 }
 
 impl History {
-    /// For a run in which clocks jump. Until its node is fenced, a post with a wrong stamp can beat a later one or lose to an earlier
-    /// one. So only the stamps say which has to win.
-    #[must_use]
-    pub fn with_wrong_clocks() -> Self {
-        Self { has_wrong_clocks: true, ..Self::default() }
-    }
-
     /// Posts a transition, and records what comes of it.
     ///
     /// # Panics
     /// If the answer is none that a node gives.
     pub fn post(&self, client: &Client, transition: &Value) -> Outcome {
-        let begun = self.steps.fetch_add(1, Ordering::SeqCst);
+        let begun = Instant::now();
         let outcome = client.post(transition).map_or(Outcome::Unknown, |answer| Outcome::of(&answer));
-        let ended = self.steps.fetch_add(1, Ordering::SeqCst);
+        let ended = Instant::now();
         self.record(Record { transition: transition.clone(), outcome: outcome.clone(), begun, ended });
         outcome
     }
@@ -186,7 +181,7 @@ impl History {
             if (&copy.digest, copy.facts) != (&copies[0].digest, copies[0].facts) {
                 found.push(format!("{} and {} hold different facts", copies[0].node, copy.node));
             }
-            let judged = Judged::new(&records, copy, self.has_wrong_clocks);
+            let judged = Judged::new(&records, copy);
             found.extend(judged.violations(self.tombstones.load(Ordering::SeqCst)));
         }
         found
@@ -235,14 +230,14 @@ impl Posted<'_> {
     }
 
     /// From when on it may have been stored.
-    fn begun(&self) -> u64 {
-        self.records.iter().map(|record| record.begun).min().unwrap_or_default()
+    fn begun(&self) -> Instant {
+        self.records.iter().map(|record| record.begun).min().expect("it was posted")
     }
 
-    /// When it was stored for sure.
-    fn stood(&self) -> u64 {
+    /// When it was stored for sure, if it was.
+    fn stood(&self) -> Option<Instant> {
         let acknowledged = self.records.iter().filter(|record| record.outcome.is_acknowledged());
-        acknowledged.map(|record| record.ended).min().unwrap_or(u64::MAX)
+        acknowledged.map(|record| record.ended).min()
     }
 
     /// The least stamp that was told for it.
@@ -266,18 +261,17 @@ struct Judged<'a> {
     copy: &'a Copy,
     /// By artifact and transition.
     posted: BTreeMap<&'a str, BTreeMap<&'a str, Posted<'a>>>,
-    has_wrong_clocks: bool,
     found: Vec<String>,
 }
 
 impl<'a> Judged<'a> {
-    fn new(records: &'a [Record], copy: &'a Copy, has_wrong_clocks: bool) -> Self {
+    fn new(records: &'a [Record], copy: &'a Copy) -> Self {
         let mut posted: BTreeMap<_, BTreeMap<_, Posted<'_>>> = BTreeMap::new();
         for record in records {
             let of_artifact = posted.entry(record.text("artifact_id")).or_default();
             of_artifact.entry(record.text("transition_id")).or_default().records.push(record);
         }
-        Self { copy, posted, has_wrong_clocks, found: Vec::new() }
+        Self { copy, posted, found: Vec::new() }
     }
 
     fn find(&mut self, what: &str) {
@@ -298,6 +292,7 @@ impl<'a> Judged<'a> {
             let held = copy.artifacts.get(artifact).unwrap_or(&nothing);
             self.transitions(&posted, held);
             self.winner(artifact, &posted, held);
+            self.order(&posted);
             self.refs(artifact, &posted, held);
         }
         self.found
@@ -329,7 +324,7 @@ impl<'a> Judged<'a> {
         }
     }
 
-    /// The projection is that of the transition with the greatest stamp. With right clocks, no acknowledged one was posted later.
+    /// The projection is that of the transition with the greatest stamp. No acknowledged one was posted later.
     fn winner(&mut self, artifact: &str, posted: &BTreeMap<&str, Posted<'_>>, held: &Artifact) {
         let last = held.transitions.iter().max_by_key(|transition| transition["stamp"].as_str());
         let Some(last) = last else { return };
@@ -341,13 +336,26 @@ impl<'a> Judged<'a> {
         let shown = held.projection["transition_id"].as_str().unwrap_or_default();
         let Some(winner) = posted.get(shown) else { return };
         for (later, posted) in posted {
-            if !self.has_wrong_clocks && posted.is_acknowledged() && posted.begun() > winner.stood() {
+            if posted.is_acknowledged() && winner.stood().is_some_and(|stood| stood < posted.begun()) {
                 self.find(&format!("{artifact} shows {shown}, a zombie: {later} was posted after that stood"));
             }
         }
         let stamp = last["stamp"].as_str();
         for (later, _) in posted.iter().filter(|(_, posted)| posted.is_determined() && posted.stamp() > stamp) {
             self.find(&format!("{artifact} shows {shown}, and {later} was told to have a greater stamp"));
+        }
+    }
+
+    /// No post has lost, even for a while, to one that stood more than the bound of the drift before it.
+    fn order(&mut self, posted: &BTreeMap<&str, Posted<'_>>) {
+        let determined = posted.iter().filter(|(_, posted)| posted.is_determined());
+        let stamped: Vec<_> =
+            determined.filter_map(|(id, one)| Some((id, one.begun(), one.stood()?, one.stamp()?))).collect();
+        for (id, begun, _, stamp) in &stamped {
+            let mut earlier = stamped.iter().filter(|(_, _, stood, _)| *stood + DRIFT_MAX < *begun);
+            if let Some((winner, ..)) = earlier.find(|(.., other)| other > stamp) {
+                self.find(&format!("{id} lost to {winner}, which stood before it was posted"));
+            }
         }
     }
 

@@ -200,6 +200,17 @@ impl Host {
         self.filter(&["--append", "INPUT", "--source", &other.address(), "--jump", "DROP"]);
     }
 
+    /// Drops the large packets that come from another host, as a tunnel with a small MTU does if ICMP is filtered.
+    ///
+    /// # Errors
+    /// Why this machine cannot.
+    pub fn refuse_large(&self, other: &Self) -> Result<(), String> {
+        // Linux would hand over many small packets as one.
+        other.namespace.ip(&["link", "set", "eth0", "gso_max_segs", "1"])?;
+        let large = ["--match", "length", "--length", "1451:65535", "--jump", "DROP"];
+        self.try_filter(&[["--append", "INPUT", "--source", &other.address()].as_slice(), &large].concat())
+    }
+
     /// Drops the given percentage of packets from other hosts. Packets from clients are not dropped.
     ///
     /// # Errors

@@ -297,6 +297,9 @@ fn golden_frames_of_a_feed() {
     expect_downstream(15, "promises", &Downstream::Promises(promises.into()));
     let tip = peer::Tip { incarnation: 7, sequence: 70_003, facts: Fingerprint { sum: u128::MAX / 3, count: 848 } };
     expect_frame(15, "tip", &tip, &peer::encode_tip(tip), peer::decode_tip);
+    let step = (plimsoll_domain::skew::Skew(-7_200_000_000_000), std::time::Duration::from_millis(1_500));
+    let time = peer::Time { now: stamp(4).time, step: Some(step), right_for: Some(std::time::Duration::from_secs(90)) };
+    expect_frame(16, "time", &time, &peer::encode_time(time), peer::decode_time);
     let upstream = peer::Upstream { sequence: 70_000, clock: stamp(4).time.get() };
     expect_frame(1, "upstream", &upstream, &peer::encode_upstream(&upstream), peer::decode_upstream);
 }

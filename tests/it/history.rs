@@ -1,6 +1,7 @@
 //! The judge of what clients saw finds what is planted.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use plimsoll_tests::history::{Artifact, Copy, History, Outcome, Record};
 use plimsoll_tests::trace::{pending, resolved, transition};
@@ -20,12 +21,10 @@ fn refused(status: u16, problem: &str) -> Outcome {
 
 /// Requests one after the other: the transitions of one artifact, by number, and what came of each.
 fn history(requests: Vec<(Value, Outcome)>) -> History {
-    recorded(History::default(), requests)
-}
-
-fn recorded(history: History, requests: Vec<(Value, Outcome)>) -> History {
+    let (history, start) = (History::default(), Instant::now());
+    let at = |second| start + Duration::from_secs(second);
     for (step, (transition, outcome)) in (0..).zip(requests) {
-        history.record(Record { transition, outcome, begun: 2 * step, ended: 2 * step + 1 });
+        history.record(Record { transition, outcome, begun: at(2 * step), ended: at(2 * step + 1) });
     }
     history
 }
@@ -102,13 +101,9 @@ fn a_superseded_status_that_wins_is_detected() {
 }
 
 #[test]
-fn with_wrong_clocks_the_greatest_stamp_wins_even_over_a_later_post() {
-    let history = recorded(History::with_wrong_clocks(), vec![(posted(1), accepted(3)), (posted(2), accepted(2))]);
-    let mut held = copy(&[(1, 3), (2, 2)]);
-    assert_eq!(history.violations(&[held.clone()]), Vec::<String>::new());
-    let projection = &mut held.artifacts.get_mut("a").unwrap().projection;
-    (projection["status"], projection["transition_id"]) = (json!("s-2"), json!("t-2"));
-    only(&history, held, "it shows \"s-2\"");
+fn a_post_that_lost_to_an_earlier_one_is_detected_although_a_third_has_replaced_both() {
+    let history = history(vec![(posted(1), accepted(3)), (posted(2), accepted(2)), (posted(3), accepted(4))]);
+    only(&history, copy(&[(1, 3), (2, 2), (3, 4)]), "t-2 lost to t-1");
 }
 
 #[test]

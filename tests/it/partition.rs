@@ -9,6 +9,7 @@ mod backups;
 mod builds;
 mod clocks;
 mod cuts;
+mod degraded;
 mod disks;
 mod identities;
 mod ledger;

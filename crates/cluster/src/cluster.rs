@@ -4,20 +4,24 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
 use plimsoll_domain::projection::{FactKey, RefKey};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::error::{ReadError, WriteError};
 use plimsoll_store::ledger::LedgerDisk;
-use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::v1::{RosterEntry, decode_kept};
+use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
-use crate::consensus::{self, Consensus, ConsensusOptions, ConsensusTasks};
+use crate::clock::NodeClock;
+use crate::consensus::{self, Consensus, ConsensusOptions, ConsensusTasks, Unanswered};
 use crate::context::Context;
+use crate::members::clock_fence;
+use crate::members::handing_on::{self, HandedOn};
 use crate::members::leaving::{self, LeaveError};
 use crate::members::ledger_links::LedgerLinks;
 use crate::members::roster_sync::ROSTER_NOTE;
@@ -50,10 +54,10 @@ impl Cluster {
         options: ClusterOptions,
         projections: Projections,
         network: Network,
-        wall_clock: WallClock,
+        clock: NodeClock,
         seed: u64,
     ) -> Result<(Self, ClusterTasks), ClusterError> {
-        let (context, tasks) = start::start(options, projections, network, wall_clock, seed).await?;
+        let (context, tasks) = start::start(options, projections, network, clock, seed).await?;
         Ok((Self { context }, tasks))
     }
 
@@ -68,7 +72,7 @@ impl Cluster {
             node: context.node(),
             disk,
             peers: Arc::new(LedgerLinks::new(Arc::clone(context))),
-            wall_clock: Arc::clone(&context.clock.wall_clock),
+            clock: context.clock.clone(),
             forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
             seed,
         };
@@ -124,6 +128,24 @@ impl Cluster {
     pub fn set_cut(&self, is_cut: bool) {
         tracing::warn!(is_cut, "the test partition of this node was switched");
         self.context.cut.send_replace(is_cut);
+    }
+
+    /// Call this before a write that gets a stamp. After a step of the wall clock it waits, a second at most, until the other members have
+    /// said which time is right.
+    pub async fn clock_checked(&self) {
+        clock_fence::checked(&self.context).await;
+    }
+
+    /// Hands a client's request to another member, and returns its response.
+    pub async fn hand_on(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, Unanswered> {
+        handing_on::hand_on(&self.context, request).await
+    }
+
+    /// The requests that other members hand to this node. A node calls this once.
+    pub fn take_handed_on(&self) -> mpsc::Receiver<HandedOn> {
+        let (taker, requests) = mpsc::channel(1);
+        drop(self.context.handing_on.taker.set(taker));
+        requests
     }
 
     /// Makes followers acknowledge without delay until the result is dropped. Call it before a write that will wait for other

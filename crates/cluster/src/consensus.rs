@@ -11,10 +11,10 @@
 //!
 //! - `handle` is the interface and starts the tasks. `shared` has all state that they share. `seat` is the running Raft server.
 //! - A write passes through `submitting`, `command_queue`, `forwarding` and `deciding`. A linearizable read uses `read_index`.
-//! - `election` has pre-vote and heartbeats. `bootstrap`, `voters` and `quorum_recovery` change the Raft membership.
+//! - `election` has pre-vote and heartbeats, `leadership` has check-quorum. `bootstrap`, `voters` and `quorum_recovery` change the Raft membership.
 //! - `rpc_handlers` answers peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
 //! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
-//! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft.
+//! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft. `log_writes` watches the pace of the disk.
 
 mod bootstrap;
 mod command_queue;
@@ -23,8 +23,10 @@ mod election;
 mod error;
 mod forwarding;
 mod handle;
+mod leadership;
 mod leases;
 mod log_store;
+mod log_writes;
 mod peer_status;
 mod peers;
 mod quorum_recovery;

@@ -1,6 +1,7 @@
 //! The state that the tasks of a cluster share.
 
-pub(crate) mod clock;
+pub(crate) mod clock_check;
+pub(crate) mod handing_on;
 pub(crate) mod lifecycle;
 pub(crate) mod seeds;
 
@@ -18,9 +19,11 @@ use plimsoll_wire::peer::v1::{Hello, RosterEntry};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use self::clock::NodeClock;
+use self::clock_check::ClockCheck;
+use self::handing_on::HandingOn;
 use self::lifecycle::Lifecycle;
 use self::seeds::Seeds;
+use crate::clock::NodeClock;
 use crate::consensus::WeakConsensus;
 use crate::counters::Counters;
 use crate::members::cluster_id::ClusterIdentity;
@@ -36,6 +39,7 @@ pub(crate) struct Context {
     /// A random number that identifies this process.
     pub(crate) instance: u64,
     pub(crate) clock: NodeClock,
+    pub(crate) clock_check: ClockCheck,
     pub(crate) dialer: Dialer,
     pub(crate) identity: Arc<ClusterIdentity>,
     pub(crate) seeds: Seeds,
@@ -48,6 +52,7 @@ pub(crate) struct Context {
     /// Whether an operator has partitioned this node for a test. Stopping the node sets it too, to close all connections.
     pub(crate) cut: watch::Sender<bool>,
     pub(crate) failure_detector: mpsc::Sender<Input>,
+    pub(crate) handing_on: HandingOn,
     pub(crate) projections: Projections,
     /// Set when the node starts its ledger.
     pub(crate) ledger: OnceLock<WeakConsensus>,

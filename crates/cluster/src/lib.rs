@@ -10,6 +10,7 @@
 //! - `server`: the peer port.
 
 pub mod blobs;
+pub mod clock;
 pub mod cluster;
 pub mod consensus;
 mod context;

@@ -5,9 +5,11 @@
 
 pub(crate) mod admission;
 pub(crate) mod clock_fence;
+pub(crate) mod clock_readings;
 pub(crate) mod cluster_id;
 pub(crate) mod duplicate_nodes;
 pub(crate) mod failure_detector;
+pub mod handing_on;
 pub mod leaving;
 pub(crate) mod ledger_links;
 pub(crate) mod link_pool;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
@@ -26,10 +27,11 @@ use tokio::time::{sleep, timeout};
 use crate::blobs;
 use crate::consensus::WeakConsensus;
 use crate::context::{Context, is_set};
-use crate::members::admission;
 use crate::members::cluster_id::{self, Claim};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
+use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO};
+use crate::members::{admission, clock_readings, handing_on};
 use crate::net::link::{
     Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
 };
@@ -170,6 +172,9 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
     if request.method() == Method::CONNECT {
         return accept_tunnel(&context, &caller, request);
     }
+    if caller.identity.get().is_some() && handing_on::is_handed_on(&request) {
+        return handing_on::answer(&context, request).await;
+    }
     let (head, body) = request.into_parts();
     let claim = cluster_id::claim_in(&head.headers);
     let question = head.uri.path().strip_prefix(ROOT).unwrap_or_default();
@@ -190,10 +195,16 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("token", Some(_)) => token(&context, body).await,
         ("horizon", Some((peer, ..))) => horizon::answer(&context, *peer).await.map(whole).map_err(Refused::from),
         ("tip", Some(_)) => feed_out::tip(&context).map(whole).map_err(Refused::from),
+        ("time", Some(_)) => Ok(whole(clock_readings::answer(&context))),
         ("held", Some(_)) => held(&context, body).await,
         ("covered", Some(_)) => covered(&context, body).await,
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),
         ("ledger", Some((peer, ..))) => ledger(&context, *peer, body).await,
+        (_, Some((peer, ..))) if let Some(target) = node_after(LEDGER_TO, question) => {
+            pass_on(&context, (*peer, target), body).await
+        }
+        (_, Some(_)) if let Some(asker) = node_after(LEDGER_FROM, question) => passed_on(&context, asker, body).await,
+        ("echo", Some(_)) => bytes_of(body).await.map(|_| whole(vec![0; ECHO_BYTES])),
         ("blob", Some(_)) => blob(&context, body).await,
         ("hashes", Some(_)) => hashes(&context, body).await,
         ("has", Some(_)) => has(&context, body).await,
@@ -239,10 +250,18 @@ async fn facts(context: Arc<Context>, question: &str, peer: NodeId, body: Incomi
     }
 }
 
-async fn frame_of(body: Incoming) -> Result<Vec<u8>, Refused> {
+async fn bytes_of(body: Incoming) -> Result<Bytes, Refused> {
     let collected = Limited::new(body, FRAME_BYTES_MAX + 4).collect().await;
-    let bytes = collected.map_err(|_| Refused::Status(StatusCode::BAD_REQUEST))?.to_bytes();
-    Ok(Frames::only(&bytes)?.to_vec())
+    Ok(collected.map_err(|_| Refused::Status(StatusCode::BAD_REQUEST))?.to_bytes())
+}
+
+async fn frame_of(body: Incoming) -> Result<Vec<u8>, Refused> {
+    Ok(Frames::only(&bytes_of(body).await?)?.to_vec())
+}
+
+/// The node id in a path that begins with `prefix`.
+fn node_after(prefix: &str, question: &str) -> Option<NodeId> {
+    question.strip_prefix(prefix)?.parse().ok()
 }
 
 /// Accepts a reverse tunnel, unless this node has a connection to the caller.
@@ -408,6 +427,18 @@ async fn ledger(context: &Context, peer: NodeId, body: Incoming) -> Result<Body,
             Err(Refused::Status(StatusCode::INTERNAL_SERVER_ERROR))
         }
     }
+}
+
+async fn pass_on(context: &Context, ends: (NodeId, NodeId), body: Incoming) -> Result<Body, Refused> {
+    ledger_links::pass_on(context, ends, bytes_of(body).await?.into()).await.map(whole).map_err(Refused::Status)
+}
+
+/// Answers a request that came by a detour, if its asker could have connected.
+async fn passed_on(context: &Context, asker: NodeId, body: Incoming) -> Result<Body, Refused> {
+    if context.roster.peer(asker, |peer| !peer.entry.gone) != Some(true) {
+        return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
+    }
+    ledger(context, asker, body).await
 }
 
 async fn blob(context: &Context, body: Incoming) -> Result<Body, Refused> {

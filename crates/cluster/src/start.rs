@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use plimsoll_store::error::Fence;
-use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::peer::Frames;
 use plimsoll_wire::peer::v1::{Kept, Member, decode_kept};
@@ -12,7 +11,9 @@ use thiserror::Error;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::context::clock::NodeClock;
+use crate::clock::NodeClock;
+use crate::context::clock_check::ClockCheck;
+use crate::context::handing_on::HandingOn;
 use crate::context::lifecycle::Lifecycle;
 use crate::context::seeds::Seeds;
 use crate::context::{Acks, Context};
@@ -36,7 +37,7 @@ pub(crate) async fn start(
     options: ClusterOptions,
     projections: Projections,
     network: Network,
-    wall_clock: WallClock,
+    clock: NodeClock,
     seed: u64,
 ) -> Result<(Arc<Context>, ClusterTasks), ClusterError> {
     let Network { listener, connector, security } = network;
@@ -49,7 +50,7 @@ pub(crate) async fn start(
     }
     let kept = kept(&projections, &options)?;
     // The wall time keeps the generation growing after a backup is restored, and orders two copies of one data directory.
-    let generation = (kept.generation + 1).max((wall_clock)().get() / 1_000_000);
+    let generation = (kept.generation + 1).max(clock.time().get() / 1_000_000);
     let here = here(&options, &projections, address, generation);
     let knows_others = !kept.roster.is_empty();
     let identity = ClusterIdentity::read(&projections, kept.joined, knows_others)?;
@@ -59,7 +60,8 @@ pub(crate) async fn start(
         seeds: Seeds::new(options.seeds.clone()),
         options,
         instance: seed,
-        clock: NodeClock::start(wall_clock),
+        clock,
+        clock_check: ClockCheck::default(),
         dialer: Dialer { connector, security, reload_certificates: Notify::new() },
         identity: Arc::new(identity),
         lifecycle: Lifecycle::default(),
@@ -69,6 +71,7 @@ pub(crate) async fn start(
         counters: Counters::default(),
         cut: watch::Sender::default(),
         failure_detector,
+        handing_on: HandingOn::default(),
         projections,
         ledger: OnceLock::new(),
         blobs: OnceLock::new(),

@@ -207,7 +207,7 @@ fn status(context: &Context, peer: &Peer) -> MemberStatus {
         is_connected: peer.link.is_some(),
         lag_facts: peer.heartbeat.map(|heartbeat| heartbeat.sequence.saturating_sub(peer.watermark.sequence)),
         lag: context.age_of(peer),
-        clock_offset: peer.offset().map(|offset| offset.skew - context.clock.now().wall_ahead),
+        clock_offset: peer.offset().map(|offset| offset.skew - context.clock.read().time_ahead()),
         last_seen: peer.last_seen,
         facts: peer.heartbeat.map(|heartbeat| heartbeat.facts),
         trouble: peer.trouble.clone().or_else(|| peer.tunnel_reason.clone()).or_else(unheard),

@@ -21,6 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::clock::NodeClock;
 use crate::cluster::{Cluster, ClusterOptions};
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
@@ -152,8 +153,8 @@ impl Net {
         let address = address(spec.number);
         self.listeners.lock().unwrap().insert(address.clone(), connect);
         let ahead_ms = Arc::new(AtomicI64::new(spec.ahead_ms));
-        let clock = wall_clock(&ahead_ms);
-        let (projections, writer) = open(spec.engine, spec.identity, &clock);
+        let clock = NodeClock::start(wall_clock(&ahead_ms));
+        let (projections, writer) = open(spec.engine, spec.identity, &clock.as_wall_clock());
         let options = ClusterOptions {
             cluster: ClusterName::parse(spec.cluster).unwrap(),
             region: Region::parse(spec.region).unwrap(),
@@ -218,6 +219,7 @@ impl Member {
         let submission = Submission::parse(draft).unwrap();
         // It takes none before its clock is compared.
         until("the clocks are compared", || self.projections.fence() != Some(Fence::Uncompared)).await;
+        self.cluster.clock_checked().await;
         let author = (!self.cluster.has_earlier_release()).then(|| Author::parse("ci").unwrap());
         let post = Post { submission, expectation: Expectation::Any, author };
         self.projections.submit(&tenant(), post).await
@@ -226,6 +228,13 @@ impl Member {
     /// Sets its clock ahead by `millis`.
     pub(crate) fn ahead(&self, millis: i64) {
         self.ahead_ms.store(millis, Ordering::SeqCst);
+    }
+
+    /// Sets its clock, and has the node follow whatever the others say.
+    pub(crate) fn set_time_ahead(&self, millis: i64) {
+        self.ahead(millis);
+        let clock = &self.cluster.context.clock;
+        clock.read().step.into_iter().for_each(|step| clock.follow(step));
     }
 
     /// Stops the node as a kill would, and waits until its store is closed.
@@ -261,6 +270,7 @@ pub(crate) async fn converged(members: &[Member], facts: u64) {
 }
 
 mod age;
+mod clocks;
 mod closed_times;
 mod identities;
 mod meeting;

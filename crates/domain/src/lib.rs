@@ -13,6 +13,7 @@
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
+pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;
 mod digester;

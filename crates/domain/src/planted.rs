@@ -125,6 +125,12 @@ bugs! {
     /// A node closes the time of its own latest fact, without the promises of the other members: a reader that changes nodes misses what was
     /// on its way. Breaks *followed*.
     ClosedTooEarly = "closed-too-early",
+    /// A step of the wall clock reaches the stamps at once. Breaks *timely*.
+    StepUnchecked = "step-unchecked",
+    /// Nothing goes around a link that is down: neither facts nor requests of the ledger. Breaks *available*.
+    NoDetour = "no-detour",
+    /// A voter that waits for its disk counts as lost. Breaks *available*.
+    SlowVoterLost = "slow-voter-lost",
 }
 
 impl fmt::Display for Bug {

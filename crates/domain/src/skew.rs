@@ -1,14 +1,12 @@
-//! Clock skew: measures the offset to a peer's clock, and decides whether this node's clock is wrong.
+//! Clock skew: measures the offset to a peer's clock.
 //!
 //! Two nodes exchange four readings, as in NTP (RFC 5905, section 8). The error of such a sample is at most half the round trip,
-//! however asymmetric the path, so the recent sample with the shortest trip is used. A node fences its writes if the median offset
-//! of its peers exceeds the drift bound.
+//! however asymmetric the path, so the recent sample with the shortest trip is used. `checked_clock` draws the conclusions.
 
 use std::collections::VecDeque;
-use std::ops::Sub;
+use std::ops::{Add, Sub};
 use std::time::Duration;
 
-use crate::planted::{self, Bug};
 use crate::timestamp::UnixNanos;
 
 /// How many readings are kept: NTP's clock filter keeps as many (RFC 5905, section 10).
@@ -17,14 +15,23 @@ const READINGS_MAX: usize = 8;
 /// How far free-running clocks may drift apart over the kept samples: 100 ppm for a few minutes.
 const WANDER_MAX: Duration = Duration::from_millis(25);
 
-/// The fewest peers that can outvote this node's clock. With one peer, either clock could be wrong.
-pub const JUDGES_MIN: usize = 2;
-
 /// A reading of a node's steady clock: its wall clock at the start of the process, plus the monotonic time since.
 ///
 /// Setting the wall clock does not move it, and it stands still while the machine is suspended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SteadyNanos(pub u64);
+
+impl SteadyNanos {
+    /// What a clock shows now that is so far ahead of the steady clock.
+    pub const fn plus(self, ahead: Skew) -> UnixNanos {
+        UnixNanos::new(self.0.saturating_add_signed(ahead.0))
+    }
+
+    /// The time since an earlier reading, or zero.
+    pub const fn since(self, earlier: Self) -> Duration {
+        Duration::from_nanos(self.0.saturating_sub(earlier.0))
+    }
+}
 
 /// How far one clock is ahead of another, in nanoseconds. Negative if it is behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +47,15 @@ impl Skew {
     /// The distance between the clocks.
     pub const fn abs(self) -> Duration {
         Duration::from_nanos(self.0.unsigned_abs())
+    }
+}
+
+impl Add for Skew {
+    type Output = Self;
+
+    /// Saturates, because peers can report any time.
+    fn add(self, other: Self) -> Self {
+        Self(self.0.saturating_add(other.0))
     }
 }
 
@@ -65,20 +81,37 @@ impl Moment {
     /// An upper bound of the time since an earlier moment: a forward jump of the wall clock counts, because it may be a suspend.
     pub fn since(self, earlier: Self) -> Duration {
         let suspended = (self.wall_ahead - earlier.wall_ahead).max(Skew(0));
-        Duration::from_nanos(self.steady.0.saturating_sub(earlier.steady.0)) + suspended.abs()
+        self.steady.since(earlier.steady) + suspended.abs()
     }
 }
 
 /// How another clock differs from one's own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Offset {
-    /// How far the peer's wall clock is ahead of this node's steady clock.
+    /// How far the other clock is ahead. A [`RoundTrip`] measures that against this node's steady clock.
     pub skew: Skew,
     /// By how much that may be wrong, either way.
     pub error: Duration,
 }
 
 impl Offset {
+    pub fn lower_bound(self) -> Skew {
+        self.skew - self.error_as_skew()
+    }
+
+    pub fn upper_bound(self) -> Skew {
+        self.skew + self.error_as_skew()
+    }
+
+    /// The part of the offset that its error cannot explain: 600 ms for 1,000 ± 400 ms, and zero for 300 ± 400 ms.
+    pub fn least(self) -> Skew {
+        Skew(0).clamp(self.lower_bound(), self.upper_bound())
+    }
+
+    fn error_as_skew(self) -> Skew {
+        Skew(i64::try_from(self.error.as_nanos()).unwrap_or(i64::MAX))
+    }
+
     /// Converts a reading of the peer's clock to the earliest steady time at which it can have been taken.
     ///
     /// Returns `None` if that is in the future: the peer's clock was set after this offset was measured.
@@ -170,34 +203,11 @@ impl SuspendDetector {
     }
 }
 
-/// How far the clocks of one's peers are ahead of one's own, in the median; of an even number the nearer of the two in the
-/// middle. `None` with fewer than [`JUDGES_MIN`].
-pub fn median(mut offsets: Vec<Skew>) -> Option<Skew> {
-    if offsets.len() < JUDGES_MIN {
-        return None;
-    }
-    offsets.sort_unstable();
-    let middle = offsets.len() / 2;
-    match offsets.len() % 2 {
-        1 => Some(offsets[middle]),
-        _ => [offsets[middle - 1], offsets[middle]].into_iter().min_by_key(|offset| offset.abs()),
-    }
-}
-
-/// Whether a node with this median offset must fence its writes.
-pub fn is_off(median: Skew, drift_max: Duration) -> bool {
-    median.abs() > drift_max && !planted::has(Bug::FenceOff)
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    fn is_fenced(offsets: Vec<i64>, drift_max: Duration) -> bool {
-        median(offsets.into_iter().map(Skew).collect()).is_some_and(|median| is_off(median, drift_max))
-    }
 
     proptest! {
         /// Whatever the two ways take, the true offset lies within the error.
@@ -225,29 +235,6 @@ mod tests {
             let after_a_jump = other(trip.returned.0 + 2_000_000_000);
             prop_assert_eq!(measured.to_steady(after_a_jump, trip.returned), None);
         }
-
-        /// While most clocks are right, only the node with the wrong clock is fenced.
-        #[test]
-        fn only_the_skewed_clock_is_fenced_when_the_majority_agrees(
-            right in prop::collection::vec(-100_i64..100, 2..6),
-            wrong in prop_oneof![Just(-5_000_i64), Just(5_000)],
-        ) {
-            let millis = |offset: i64| offset * 1_000_000;
-            let drift = Duration::from_millis(500);
-            let seen_by_wrong = right.iter().map(|clock| millis(clock - wrong)).collect();
-            prop_assert!(is_fenced(seen_by_wrong, drift));
-            for (at, clock) in right.iter().enumerate() {
-                let others = right.iter().enumerate().filter(|(other, _)| *other != at).map(|(_, other)| *other);
-                let seen = others.chain([wrong]).map(|other| millis(other - clock)).collect();
-                prop_assert!(!is_fenced(seen, drift));
-            }
-        }
-    }
-
-    #[test]
-    fn a_single_peer_cannot_fence_a_clock() {
-        assert!(!is_fenced(vec![5_000_000_000], Duration::from_millis(500)));
-        assert!(is_fenced(vec![5_000_000_000, 5_000_000_000], Duration::from_millis(500)));
     }
 
     fn moment(steady_ms: u64, wall_ahead_ms: i64) -> Moment {

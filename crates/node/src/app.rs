@@ -9,12 +9,13 @@ use axum::extract::FromRequestParts;
 use http::HeaderMap;
 use http::request::Parts;
 use plimsoll_cluster::blobs::BlobStore;
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{Author, Region, TenantId};
 use plimsoll_domain::ledger::Actor;
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_store::options::{FreeBytes, WallClock};
+use plimsoll_store::options::FreeBytes;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
@@ -55,7 +56,7 @@ pub(crate) struct App {
 pub(crate) struct Inner {
     pub(crate) projections: Projections,
     pub(crate) region: Region,
-    pub(crate) wall_clock: WallClock,
+    pub(crate) clock: NodeClock,
     /// Its cluster; `None` for a node alone.
     pub(crate) cluster: Option<Cluster>,
     /// Its part in the ledger; `None` where the copy cannot be opened.
@@ -192,6 +193,13 @@ impl App {
         Ok((tenant, actor.into()))
     }
 
+    /// Call this before a write of projections: see [`Cluster::clock_checked`].
+    pub(crate) async fn clock_checked(&self) {
+        if let Some(cluster) = &self.cluster {
+            cluster.clock_checked().await;
+        }
+    }
+
     /// The author to store with a write: none while a member has an earlier release, which could not read it.
     pub(crate) fn storable(&self, author: &Author) -> Option<Author> {
         let has_earlier_release = self.cluster.as_ref().map_or(self.had_earlier_release, Cluster::has_earlier_release);
@@ -240,7 +248,7 @@ mod fixture {
                 sources: Sources::default(),
                 projections,
                 region: Region::parse("default").unwrap(),
-                wall_clock: Arc::clone(&options.wall_clock),
+                clock: NodeClock::start(Arc::clone(&options.wall_clock)),
                 cluster: None,
                 ledger: None,
                 blobs: None,

@@ -6,7 +6,7 @@
 //! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks and metrics.
-//! - [`remote_server`]: requests that the node itself sends.
+//! - [`remote_server`]: requests that the node itself sends. [`handing_on`]: those that it passes to another member.
 
 pub mod access;
 pub(crate) mod body_memory;
@@ -16,6 +16,7 @@ pub(crate) mod documented_problems;
 pub(crate) mod error;
 pub(crate) mod extract;
 pub(crate) mod freshness;
+pub(crate) mod handing_on;
 pub mod https;
 pub(crate) mod idle_connections;
 pub(crate) mod ledger;

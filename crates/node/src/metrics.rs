@@ -16,6 +16,7 @@ use http::{Method, StatusCode};
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::skew::Skew;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::{Kind, Problem};
 
@@ -266,6 +267,11 @@ impl Metrics {
     pub(crate) fn render_index_lag(text: &mut String, facts: u64) {
         let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";
         gauge(text, "plimsoll_where_index_lag_facts", help).value(facts);
+    }
+
+    pub(crate) fn render_clock_step(text: &mut String, step: Option<Skew>) {
+        let help = "How far the wall clock is ahead of the node's time, after a step that the node has not followed.";
+        gauge(text, "plimsoll_clock_step_seconds", help).value(step.unwrap_or_default().0 as f64 / 1e9);
     }
 
     pub(crate) fn render_backup_age(text: &mut String, age: Option<Duration>) {

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::format::FormatError;
-use plimsoll_store::options::{Options, WallClock};
+use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
@@ -60,24 +61,30 @@ impl Node {
     #[expect(clippy::too_many_lines, reason = "most lines name one part of the node each")]
     pub async fn start_with(
         options: NodeOptions,
-        platform: Platform,
+        mut platform: Platform,
         mut validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
+        // From here on, only the checks of certificates see the machine's clock.
+        let clock = NodeClock::start(platform.wall_clock);
+        platform.wall_clock = clock.as_wall_clock();
         let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
         let random = SplitMix64::new(platform.seed);
         let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform)).transpose()?;
-        let (projections, writer) = open_store(&options, &platform, &random)?;
+        let (projections, writer) = open_store(&options, &platform, &clock, &random)?;
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
-        let together = join(&options, platform.peers, &projections, &platform.wall_clock, local_addr, &random);
+        let together = join(&options, platform.peers, &projections, &clock, local_addr, &random);
         let (cluster, cluster_tasks) = together.await?.unzip();
         let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
         let had_earlier_release = lacks_peer_port && Cluster::had_earlier_release(&projections)?;
-        let alone = Peers::alone(identity.node, &options.region, &platform.wall_clock, lacks_peer_port);
+        let alone = Peers::alone(identity.node, &options.region, &clock, lacks_peer_port);
         let peers = cluster.as_ref().map_or(alone, Peers::Members);
         let disk = (&platform.writing, Arc::clone(&platform.free_bytes));
         let (ledger, ledger_tasks) = ledger::start(platform.ledger, disk, peers, random.draw()).await.unzip();
-        let purges = (cluster.as_ref(), (!lacks_peer_port).then_some((&platform.wall_clock, options.retention)));
-        let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections, purges);
+        let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections);
+        // A member without its peer port is cut off: it can confirm neither a step of its clock nor a purge.
+        if !lacks_peer_port {
+            start_timekeeping(&mut background, &projections, cluster.as_ref(), &clock, options.retention);
+        }
         let kept = platform.blobs.map(|all| all.with_reserve(Arc::clone(&platform.free_bytes), options.reserve_bytes));
         let (files, others) = ((kept, platform.bucket, platform.seed), (cluster.as_ref(), ledger.as_ref()));
         let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
@@ -85,7 +92,7 @@ impl Node {
         let app = App::new(Inner {
             projections: projections.clone(),
             region: options.region,
-            wall_clock: Arc::clone(&platform.wall_clock),
+            clock,
             cluster: cluster.clone(),
             ledger,
             blobs: blobs.clone(),
@@ -118,6 +125,9 @@ impl Node {
         start_announcements(&mut background, &app, &validation.webhooks, platform.github.as_ref());
         start_forges(&mut background, &app, identity.node, platform.github);
         let api = routes::api(routes::ROUTES.router.clone(), app.clone(), &options.cors_origins, random.draw());
+        if let Some(cluster) = &cluster {
+            background.spawn(api.clone().serve_handed_on(cluster.take_handed_on()));
+        }
         let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
         Ok(RunningNode {
             local_addr,
@@ -147,6 +157,7 @@ impl Node {
 fn open_store(
     options: &NodeOptions,
     platform: &Platform,
+    clock: &NodeClock,
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
@@ -154,7 +165,7 @@ fn open_store(
         Projections::set_restored(&*platform.engine, fresh)?;
     }
     let (projections, writer) =
-        Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform))?;
+        Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform, clock))?;
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
 }
 
@@ -164,19 +175,11 @@ async fn serve(listener: Box<dyn Listener>, http: Server, grpc: Option<GrpcServe
     tokio::join!(server::serve(listener, http, connections_max), grpc);
 }
 
-/// Starts the tasks that reload the certificate for clients, purge retired artifacts, and watch the disk.
-fn start_maintenance(
-    https: Option<&Arc<Https>>,
-    writing: &Writing,
-    projections: &Projections,
-    (cluster, purges): (Option<&Cluster>, Option<(&WallClock, Duration)>),
-) -> Background {
+/// Starts the tasks that reload the certificate for clients, and watch the disk.
+fn start_maintenance(https: Option<&Arc<Https>>, writing: &Writing, projections: &Projections) -> Background {
     let mut background = Background::default();
     if let Some(https) = https {
         background.spawn(https::watch(Arc::clone(https)));
-    }
-    if let Some((clock, retention)) = purges {
-        background.spawn(purging::run(projections.clone(), cluster.cloned(), Arc::clone(clock), retention));
     }
     if matches!(writing, Writing::Threads) {
         background.spawn(projections.clone().watch_disk());
@@ -184,12 +187,26 @@ fn start_maintenance(
     background
 }
 
+/// Starts the tasks that purge retired artifacts, and follow the clock of a node alone.
+fn start_timekeeping(
+    background: &mut Background,
+    projections: &Projections,
+    cluster: Option<&Cluster>,
+    clock: &NodeClock,
+    retention: Duration,
+) {
+    background.spawn(purging::run(projections.clone(), cluster.cloned(), clock.as_wall_clock(), retention));
+    if cluster.is_none() {
+        background.spawn(clock.clone().follow_alone());
+    }
+}
+
 /// Starts the node's part in its cluster, where it has one.
 async fn join(
     options: &NodeOptions,
     network: Option<Network>,
     projections: &Projections,
-    clock: &WallClock,
+    clock: &NodeClock,
     local_addr: SocketAddr,
     random: &SplitMix64,
 ) -> Result<Option<(Cluster, ClusterTasks)>, StartError> {
@@ -199,7 +216,7 @@ async fn join(
     if told.http.is_empty() {
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
-    Ok(Some(Cluster::start(told, projections.clone(), network, Arc::clone(clock), random.draw()).await?))
+    Ok(Some(Cluster::start(told, projections.clone(), network, clock.clone(), random.draw()).await?))
 }
 
 /// Whether the data directory of a node that runs alone belongs to a cluster.
@@ -223,7 +240,8 @@ fn http_address(listens: SocketAddr, advertised: Option<&str>) -> String {
     }
 }
 
-fn store_options(options: &NodeOptions, platform: &Platform) -> Options {
+fn store_options(options: &NodeOptions, platform: &Platform, clock: &NodeClock) -> Options {
+    let lagging = clock.clone();
     Options {
         drift_max: options.drift_max,
         cursor_cache_bytes: options.cursor_cache_bytes,
@@ -231,7 +249,8 @@ fn store_options(options: &NodeOptions, platform: &Platform) -> Options {
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
         reserve_bytes: options.reserve_bytes,
-        wall_clock: Arc::clone(&platform.wall_clock),
+        wall_clock: clock.as_wall_clock(),
+        clock_lag: Arc::new(move || lagging.possible_lag()),
         free_bytes: Arc::clone(&platform.free_bytes),
     }
 }
@@ -244,7 +263,7 @@ mod tests {
     use plimsoll_domain::id::Region;
     use plimsoll_domain::timestamp::UnixNanos;
     use plimsoll_store::engine::memory::Memory;
-    use plimsoll_store::options::FreeBytes;
+    use plimsoll_store::options::{FreeBytes, WallClock};
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
     use tokio::sync::mpsc;
 

@@ -105,10 +105,21 @@ pub(crate) fn with_console(routes: Router<App>, app: App, origins: &CorsOrigins)
 
 /// The router with the middleware around it.
 pub(crate) fn api(routes: Router<App>, app: App, origins: &CorsOrigins, seed: u64) -> Api {
-    let shortcuts = Shortcuts { resolve_alias, cached_read: projections::routes::cursor::fast_path };
+    let shortcuts = Shortcuts { resolve_alias, cached_read: projections::routes::cursor::fast_path, writes_to_ledger };
     Api::new(with_console(routes, app.clone(), origins), shortcuts, app, seed, cors::layer(origins))
 }
 
 fn resolve_alias(uri: &Uri) -> Result<Option<Uri>, ApiError> {
     Ok(artifact_in_query::resolve(uri)?.or_else(|| queue_in_path::resolve(uri)))
+}
+
+/// The files of packages and their uploads are left out: they need room at the node that gets them.
+fn writes_to_ledger(method: &Method, path: &str) -> bool {
+    let segments = || path.split('/').skip(1);
+    !method.is_safe()
+        && match segments().next() {
+            Some("directives" | "pull-requests" | "environments" | "validation") => true,
+            Some("packages") => segments().nth(2) != Some("files"),
+            _ => false,
+        }
 }

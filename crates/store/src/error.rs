@@ -88,9 +88,9 @@ pub enum WriteError {
     /// A rule of the merge refuses it. Nothing was stored.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// A time in a post lies in the future. Nothing was stored, no clock has moved.
+    /// A time in a post lies in the future. Nothing was stored, no clock has moved. For `clock_lag`, see `Options`.
     #[error("{field} is {time}, and this node's clock shows {now}: it is {drift}")]
-    AheadOfClock { field: &'static str, time: UnixNanos, now: UnixNanos, drift: DriftExceeded },
+    AheadOfClock { field: &'static str, time: UnixNanos, now: UnixNanos, drift: DriftExceeded, clock_lag: Duration },
     /// A member with an earlier release would merge the post differently. Nothing was stored.
     #[error("{feature} needs all members to be upgraded, and some have an earlier release")]
     UpgradeNeeded { feature: &'static str },
@@ -124,7 +124,7 @@ pub enum WriteError {
     /// Clients' writes are refused. Nothing was stored; another node will take it.
     #[error("{}", match .0 {
         Fence::Clock => "this node's clock is wrong: it differs too much from those of the other members. Writes are \
-                         refused until it is corrected",
+                         refused until the clocks agree",
         Fence::Uncompared => "this node has just started, and compares its clock with its peers' before it accepts \
                               writes",
         Fence::Ahead => {

@@ -9,6 +9,9 @@ use plimsoll_domain::timestamp::UnixNanos;
 /// Reads the wall clock: the only way time enters the store.
 pub type WallClock = Arc<dyn Fn() -> UnixNanos + Send + Sync>;
 
+/// Tells by how much the [`WallClock`] may be behind.
+pub type ClockLag = Arc<dyn Fn() -> Duration + Send + Sync>;
+
 /// Tells how many bytes the data disk has left; `None` if unknown.
 pub type FreeBytes = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 
@@ -29,6 +32,8 @@ pub struct Options {
     /// Below this many free bytes on the data disk no write is taken.
     pub reserve_bytes: u64,
     pub wall_clock: WallClock,
+    /// How far that clock may be behind at the moment, because it has not followed a step yet.
+    pub clock_lag: ClockLag,
     /// The room on the data disk.
     pub free_bytes: FreeBytes,
 }
@@ -44,6 +49,7 @@ impl Options {
             tenant_bytes_max: u64::MAX,
             reserve_bytes: 0,
             wall_clock,
+            clock_lag: Arc::new(Duration::default),
             free_bytes: Arc::new(|| None),
         }
     }

@@ -32,7 +32,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 15;
+pub const NEWEST: u16 = 16;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -69,6 +69,12 @@ pub const HAS_PLACES: u16 = 14;
 
 /// From this version on nodes make [`v1::Promise`]s, and take each other's positions from readers.
 pub const HAS_PROMISES: u16 = 15;
+
+/// From this version on nodes answer the question `time`.
+pub const TELLS_TIME: u16 = 16;
+
+/// From this version on nodes pass on requests for each other, and answer the question `echo`.
+pub const PASSES_ON: u16 = 16;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

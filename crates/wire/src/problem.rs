@@ -223,7 +223,7 @@ kinds! {
     MigrationPending = "migration-pending", 503, "The data directory needs a migration";
     /// The clock differs too much from those of other members, so the node accepts no writes.
     ClockFenced = "clock-fenced", 503, "The clock of the node is wrong";
-    /// `occurred_at` or `committed_version` is up to a minute ahead of the node's clock. Nothing was stored: retry after `Retry-After`.
+    /// `occurred_at` or `committed_version` is up to a minute ahead of the node's clock, or of a wall clock that was just stepped. Nothing was stored: retry after `Retry-After`.
     AheadOfClock = "ahead-of-clock", 503, "The time is ahead of the node's clock";
     /// This node does not know the ref, and a member that may know it did not respond.
     UnverifiableRef = "unverifiable-ref", 503, "The ref cannot be checked at the moment";

@@ -303,7 +303,7 @@ impl Chance<'_> {
     }
 
     fn wrong_clock(&mut self, host: u8) -> Fault {
-        // Beyond the bound of the drift only now and then: such a node is fenced, and takes nothing.
+        // Beyond the bound of the drift only now and then: a node that starts so is fenced, and takes nothing.
         match self.rng.random_range(0..6_u32) {
             0 => Fault::Clock { host, ahead_ms: self.rng.random_range(-5_000..=5_000) },
             1 => Fault::Freeze(host),

@@ -10,12 +10,16 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 20] = [
+pub const READY: [Ready; 24] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
     Ready { name: "clock-storm", text: include_str!("../../scenarios/clock-storm.toml") },
     Ready { name: "wrong-clock", text: include_str!("../../scenarios/wrong-clock.toml") },
+    Ready { name: "unnoticed-clock", text: include_str!("../../scenarios/unnoticed-clock.toml") },
+    Ready { name: "stepped-clocks", text: include_str!("../../scenarios/stepped-clocks.toml") },
+    Ready { name: "missing-link", text: include_str!("../../scenarios/missing-link.toml") },
+    Ready { name: "slow-syncs", text: include_str!("../../scenarios/slow-syncs.toml") },
     Ready { name: "unreachable-member", text: include_str!("../../scenarios/unreachable-member.toml") },
     Ready { name: "ahead-at-the-start", text: include_str!("../../scenarios/ahead-at-the-start.toml") },
     Ready { name: "two-clusters", text: include_str!("../../scenarios/two-clusters.toml") },

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask};
 use crate::history::ledger::{Read, Told, Write};
+use crate::history::{Attempt, Service};
 
 /// How often a write is tried, at one node after another.
 const TRIES_MAX: u32 = 5;
@@ -82,8 +83,11 @@ async fn post(clients: &Clients, rng: &mut StdRng, first: u8, mut write: Write) 
     for turn in 0..TRIES_MAX {
         let mut asking = Asking { patience: PATIENCE, body: body.clone(), ..Asking::of(node, Method::PUT, &path) };
         asking.headers = vec![condition.clone(), ("idempotency-key", key.clone())];
+        let asked = now();
         let answer = ask(&clients.weather, asking).await;
         write.told_at = now();
+        let has_succeeded = answer.as_ref().is_ok_and(|answer| answer.status < 500);
+        clients.history.attempts().push(Attempt { service: Service::Ledger, node, asked, told: now(), has_succeeded });
         match told(answer.as_ref().ok()) {
             Told::Unknown { may_be_written } => {
                 let before = matches!(write.told, Told::Unknown { may_be_written: true });

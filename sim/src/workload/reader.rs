@@ -11,6 +11,8 @@ use serde_json::Value;
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask};
 use crate::history::Store;
+use crate::history::{Attempt, Service};
+use crate::invariants::is_retired;
 use crate::scenario::Measure;
 
 /// How long a node is asked to wait until it has a transition, in seconds.
@@ -131,7 +133,13 @@ pub(super) async fn watch(clients: &Clients, mut rng: StdRng, pace: Pace) {
         let mut asking = Asking::of(clients.nearest, Method::GET, &path);
         asking.headers.push(("prefer", format!("wait={WAIT_S}")));
         asking.patience = Duration::from_secs(WAIT_S + 5);
-        if let Ok(Answer { status: 200, body, .. }) = ask(&clients.weather, asking).await {
+        let answer = ask(&clients.weather, asking).await;
+        let has_succeeded = answer.as_ref().is_ok_and(|answer| answer.status == 200);
+        let (service, node) = (Service::Replication, clients.nearest);
+        // The transition of a retired artifact may never be shown.
+        let attempt = Attempt { service, node, asked: told, told: now(), has_succeeded };
+        clients.history.attempts().extend((!is_retired(&artifact)).then_some(attempt));
+        if let Ok(Answer { status: 200, body, .. }) = answer {
             clients.history.measured(Measure::CursorLag, clients.region(), now().saturating_sub(told));
             is_as_late(clients, store, &id, body["committed_version"].as_str().unwrap_or_default());
             is_there(clients, store, &artifact, &id).await;

@@ -9,20 +9,20 @@ use super::{simulate, text};
 const PANIC: &str = "its process died";
 
 /// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 41] = [
+const FOUND: [(&str, &[&str], &str); 44] = [
     ("greater-stamp-kept", &["--seed", "1"], "forward"),
     ("ack-before-sync", &["--seed", "75"], "keep"),
     ("conflict-without-asking", &["--seed", "1"], "honest"),
     ("pending-over-resolved", &["--seed", "1"], "converge"),
     ("digest-left-out", &["--seed", "115"], "honest"),
     ("high-water-not-persisted", &["regressions/set-back-in-a-crash-13.toml", "--seed", "13"], "forward"),
-    ("drift-bound-off", &["wrong-clock", "--seed", "1"], "fenced"),
+    ("drift-bound-off", &["unnoticed-clock", "--seed", "1"], "fenced"),
     ("tombstone-collected-early", &["--seed", "99"], "gone"),
     ("bucket-skipped", &["--seed", "1"], "live"),
     ("batch-half-applied", &["--seed", "27"], "live"),
     ("relay-loses", &["--seed", "2"], "honest"),
     ("contains-too-early", &["--seed", "3"], "honest"),
-    ("watermark-before-facts", &["wrong-clock", "--seed", "1"], "honest"),
+    ("watermark-before-facts", &["unnoticed-clock", "--seed", "1"], "honest"),
     ("retired-comes-back", &["--seed", "18"], "converge"),
     ("fence-off", &["wrong-clock", "--seed", "1"], "fenced"),
     ("tenant-left-out", &["--seed", "2"], "private"),
@@ -51,6 +51,9 @@ const FOUND: [(&str, &[&str], &str); 41] = [
     ("arrival-wins", &["flapping-link", "--seed", "1"], "ordered"),
     ("callback-sets-status", &["flapping-link", "--seed", "1"], "ordered"),
     ("closed-too-early", &["flapping-link", "--seed", "1"], "followed"),
+    ("step-unchecked", &["stepped-clocks", "--seed", "1"], "timely"),
+    ("no-detour", &["missing-link", "--seed", "1"], "available"),
+    ("slow-voter-lost", &["slow-syncs", "--seed", "2"], "available"),
 ];
 
 #[test]

@@ -1,4 +1,4 @@
-//! The clock of a machine whose clock is off, for one process.
+//! The clock of a machine whose clock is off, and the syncs of a slow disk, for one process.
 //!
 //! A test preloads this library (`LD_PRELOAD`) into an unmodified binary. The library answers its calls for the wall-clock
 //! time, offset from the machine's time by the number of nanoseconds that a file holds at that
@@ -8,7 +8,8 @@
 //! Whatever is wrong ends the process: a test must not run with a clock that is right after all.
 
 use std::ffi::{c_int, c_long};
-use std::fs;
+use std::time::Duration;
+use std::{fs, thread};
 
 use libc::{CLOCK_REALTIME, clockid_t, timespec};
 
@@ -40,6 +41,30 @@ pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) ->
         *time = later(*time, nanos_ahead());
     }
     0
+}
+
+/// `fsync` of the C library, after the delay that the test has set.
+#[expect(unsafe_code, reason = "it has the name of a function of C")]
+#[unsafe(no_mangle)]
+pub extern "C" fn fsync(descriptor: c_int) -> c_int {
+    sync_slowly(libc::SYS_fsync, descriptor)
+}
+
+/// The same for `fdatasync`.
+#[expect(unsafe_code, reason = "it has the name of a function of C")]
+#[unsafe(no_mangle)]
+pub extern "C" fn fdatasync(descriptor: c_int) -> c_int {
+    sync_slowly(libc::SYS_fdatasync, descriptor)
+}
+
+/// The delay in milliseconds is in a file beside that of the clock, if there is one.
+#[expect(unsafe_code, reason = "it asks the system in place of the C library")]
+fn sync_slowly(call: c_long, descriptor: c_int) -> c_int {
+    let file = std::env::var_os(FILE).map(|file| std::path::Path::new(&file).with_extension("sync"));
+    let delay_ms = file.and_then(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
+    thread::sleep(Duration::from_millis(delay_ms.unwrap_or(0)));
+    // SAFETY: both calls take one descriptor, refuse a wrong one, and touch no memory of the process.
+    if unsafe { libc::syscall(call, c_long::from(descriptor)) } == 0 { 0 } else { -1 }
 }
 
 /// How far the clock is to be ahead now. None of what this calls asks for the time on the wall.

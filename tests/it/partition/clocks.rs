@@ -1,4 +1,4 @@
-//! What happens to clocks: one is set ahead, or back, while its node runs.
+//! What happens to clocks: one is stepped while its node runs, or is wrong when its node starts.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -86,6 +86,9 @@ impl Scene {
     /// A node that had caught up before is to be sent requests all the same.
     #[track_caller]
     fn says_so(&self) {
+        let client = self.cluster.client(3, BOUND);
+        let status = || self.cluster.network.as_client(|| client.get("/readyz")).map(|answer| answer.status);
+        until("it has caught up", || status().is_ok_and(|status| status == 200));
         let readiness = self.cluster.get(3, "/readyz");
         let reason = "urn:plimsoll:problem:clock-fenced";
         assert_eq!((&readiness["ready"], &readiness["reason"]), (&false.into(), &reason.into()));
@@ -135,93 +138,94 @@ impl Scene {
         items.map(|item| (text(&item["artifact_id"]), stamp(text(&item["committed_version"])))).collect()
     }
 
-    /// What a wrong clock has stamped was stamped beside the time, so what is the latest of an artifact is not what was
-    /// posted last, until something is posted after all of that is known.
+    /// Steps the clock of the third node, which keeps its time and says so.
     #[track_caller]
-    fn comes_to_rest(&self) {
-        self.cluster.converged();
-        for artifact in self.stamps().keys().filter(|artifact| *artifact != "right") {
-            assert!(matches!(self.post(1, artifact), Outcome::Accepted(_)));
-        }
-        comes_to_rest(&self.cluster, &self.history);
+    fn keeps_its_time(&self, ahead_ms: i64) {
+        self.cluster.clock(3).set(ahead_ms);
+        let before = now_and(-DRIFT_MAX_MS);
+        let stamp = self.stamp(3, "stepped");
+        assert!(before <= stamp && stamp <= now_and(DRIFT_MAX_MS), "{ahead_ms}: {before} {stamp}");
+        let trouble = self.cluster.get(3, "/readyz")["trouble"].to_string();
+        assert!(trouble.contains("the wall clock was stepped"), "{trouble}");
+        self.the_others_are_right();
+    }
+
+    fn restart_with(&self, ahead_ms: i64) {
+        self.cluster.stop(3);
+        self.cluster.clock(3).set(ahead_ms);
+        self.cluster.start(3);
     }
 }
 
-/// Writes that it stamps ahead before it is fenced replicate once their time has come. They advance no other node's clock,
-/// and its earlier stamps stay lower.
 #[test]
-fn a_node_whose_clock_is_set_ahead_keeps_its_writes_to_itself() {
-    let Some(scene) = Scene::begin("a clock that is set ahead") else { return };
+fn a_node_whose_clock_is_stepped_keeps_its_time_also_when_it_is_cut_off() {
+    let Some(scene) = Scene::begin("a clock that is stepped") else { return };
     let cluster = &scene.cluster;
     under_load(cluster, &scene.history, "load", |load| {
-        load.more([1, 2, 3], 20);
-        // Under the eyes of the others: the fence comes up while clients post.
-        cluster.clock(3).set(OFF_MS);
-        scene.is_fenced();
-        scene.says_so();
-        load.more([1, 2], 20);
-        scene.what_others_accept_is_read_there();
-        cluster.clock(3).set(0);
-        scene.is_right_again();
-        load.more([1, 2, 3], 20);
-        // Again while it is partitioned, so that it issues stamps from the future.
-        scene.cut_off();
-        cluster.clock(3).set(OFF_MS);
-        let before = now_and(OFF_MS);
-        assert!(before <= scene.stamp(3, "ahead"));
-        load.more([3], 5);
+        for is_cut_off in [false, true] {
+            if is_cut_off {
+                scene.cut_off();
+            }
+            for ahead_ms in [7_200_000, -OFF_MS, 30 * 86_400_000] {
+                scene.keeps_its_time(ahead_ms);
+                load.more([1, 2, 3], 10);
+            }
+        }
         cluster.network.mend();
-        scene.is_fenced();
         scene.what_others_accept_is_read_there();
-        load.more([1, 2], 20);
         cluster.clock(3).set(0);
-        scene.is_right_again();
-        load.more([1, 2, 3], 20);
-        until("what it stamped ahead is everywhere", || {
-            scene.the_others_are_right();
-            cluster.network.as_client(|| {
-                let is_there = |number| cluster.client(number, BOUND).get("/projections/ahead").unwrap().status == 200;
-                is_there(1) && is_there(2)
-            })
-        });
-        assert!(before <= now_and(DRIFT_MAX_MS), "it was taken over before it was time");
+        until("the trouble is over", || cluster.get(3, "/readyz")["trouble"].is_null());
     });
-    scene.comes_to_rest();
+    comes_to_rest(cluster, &scene.history);
 }
 
-/// The others' stamps are in its future: it does not replicate them, and keeps serving its own data. It never stamps
-/// below its earlier stamps, even after a restart with no peer to report that its clock is wrong.
+/// It takes no write until NTP has corrected it. A node that has slept sees the same jump to the time of the others.
 #[test]
-fn a_node_whose_clock_is_set_back_never_issues_an_earlier_stamp() {
-    let Some(scene) = Scene::begin("a clock that is set back") else { return };
+fn a_node_that_starts_with_a_wrong_clock_is_fenced_until_the_correction() {
+    let Some(scene) = Scene::begin("a clock that is wrong at the start") else { return };
     let cluster = &scene.cluster;
-    under_load(cluster, &scene.history, "load", |load| {
-        load.more([1, 2, 3], 20);
-        cluster.clock(3).set(-OFF_MS);
+    under_load(cluster, &scene.history, "load", |load| load.more([1, 2, 3], 20));
+    for ahead_ms in [OFF_MS, -OFF_MS] {
+        cluster.converged();
+        scene.restart_with(ahead_ms);
         scene.is_fenced();
         scene.says_so();
-        load.more([1, 2], 20);
-        scene.cut_off();
-        let before = scene.stamps();
-        cluster.stop(3);
-        cluster.start(3);
-        let stamp = scene.stamp(3, "back");
-        assert!(before.values().all(|earlier| *earlier < stamp), "{stamp} {before:?}");
-        load.more([3], 20);
-        let after = scene.stamps();
-        assert!(before.iter().all(|(artifact, earlier)| earlier <= &after[artifact]), "{before:?} {after:?}");
-        cluster.kill(3);
-        cluster.start(3);
-        let again = scene.stamp(3, "back");
-        assert!(after.values().all(|earlier| *earlier < again), "{again} {after:?}");
-        cluster.network.mend();
-        scene.is_fenced();
         cluster.clock(3).set(0);
         scene.is_right_again();
-        load.more([1, 2, 3], 20);
-        scene.what_others_accept_is_read_there();
-        let last = scene.stamps();
-        assert!(after.iter().all(|(artifact, earlier)| earlier <= &last[artifact]), "{after:?} {last:?}");
+        let before = now_and(-DRIFT_MAX_MS);
+        let stamp = scene.stamp(3, "corrected");
+        assert!(before <= stamp && stamp <= now_and(DRIFT_MAX_MS), "{before} {stamp}");
+    }
+    comes_to_rest(cluster, &scene.history);
+}
+
+/// No peer tells it that its clock is wrong, so its posts can win or lose unfairly. But it never stamps below its earlier stamps, and what
+/// it stamps ahead moves no other clock: it replicates once its time has come.
+#[test]
+fn a_node_that_starts_cut_off_with_a_wrong_clock_harms_no_other_stamp() {
+    let Some(scene) = Scene::begin("a wrong clock at a start without peers") else { return };
+    let cluster = &scene.cluster;
+    under_load(cluster, &scene.history, "load", |load| load.more([1, 2, 3], 20));
+    scene.cut_off();
+    let post_after_start = |artifact| {
+        until("it has stopped waiting for its peers", || matches!(scene.post(3, "started"), Outcome::Accepted(_)));
+        scene.stamp(3, artifact)
+    };
+    let before = scene.stamps();
+    scene.restart_with(-OFF_MS);
+    let back = post_after_start("back");
+    assert!(before.values().all(|earlier| *earlier < back), "{back} {before:?}");
+    scene.restart_with(OFF_MS);
+    let soonest = now_and(OFF_MS);
+    assert!(soonest <= post_after_start("ahead"));
+    cluster.network.mend();
+    scene.is_fenced();
+    cluster.clock(3).set(0);
+    until("what it stamped ahead is at another node", || {
+        scene.the_others_are_right();
+        cluster.network.as_client(|| cluster.client(1, BOUND).get("/projections/ahead").unwrap().status == 200)
     });
-    scene.comes_to_rest();
+    assert!(soonest <= now_and(DRIFT_MAX_MS), "it was taken over before it was time");
+    scene.is_right_again();
+    comes_to_rest(cluster, &scene.history);
 }

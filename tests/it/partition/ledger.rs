@@ -25,7 +25,13 @@ const PATIENCE: Duration = Duration::from_secs(12);
 
 const LATEST: (&str, &str) = ("plimsoll-consistency", "latest");
 
-fn ask(cluster: &Cluster, number: u8, (method, path): (&str, &str), headers: &[(&str, &str)], body: &Value) -> Answer {
+pub(super) fn ask(
+    cluster: &Cluster,
+    number: u8,
+    (method, path): (&str, &str),
+    headers: &[(&str, &str)],
+    body: &Value,
+) -> Answer {
     let client = cluster.client(number, BOUND);
     let headers: Vec<_> = headers.iter().copied().chain([("content-type", "application/json")]).collect();
     let body = if body.is_null() { String::new() } else { body.to_string() };

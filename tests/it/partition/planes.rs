@@ -34,8 +34,8 @@ const SURVIVOR: u8 = 3;
 /// By how much its memory may grow from the third quarter of a soak test to the last. Its caches fill in the first half.
 const GROWTH_MAX: f64 = 1.15;
 
-/// Twenty times what nodes tolerate.
-const CLOCK_JUMP_MS: i64 = 10_000;
+/// A wrong time zone, and ten times what nodes tolerate.
+const CLOCK_JUMPS_MS: [i64; 2] = [7_200_000, 5_000];
 
 /// What happens to a node, in turn.
 #[derive(Debug, Clone, Copy)]
@@ -47,13 +47,15 @@ enum Blow {
     ClockJump(i64),
 }
 
-const BLOWS: [Blow; 6] = [
+const BLOWS: [Blow; 8] = [
     Blow::FullDisk,
     Blow::PowerCut,
-    Blow::ClockJump(CLOCK_JUMP_MS),
+    Blow::ClockJump(CLOCK_JUMPS_MS[0]),
     Blow::Kill,
     Blow::Cut,
-    Blow::ClockJump(-CLOCK_JUMP_MS),
+    Blow::ClockJump(-CLOCK_JUMPS_MS[1]),
+    Blow::ClockJump(-CLOCK_JUMPS_MS[0]),
+    Blow::ClockJump(CLOCK_JUMPS_MS[1]),
 ];
 
 impl Blow {
@@ -151,7 +153,7 @@ fn both_planes_keep_working_under_rolling_faults() {
     form(&cluster);
 
     let (written, pushes) = (Written::at_intervals(paced(PAUSE)), Pushes::default());
-    let history = History::with_wrong_clocks();
+    let history = History::default();
     let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
     let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
     let with_posts = || under_load(&cluster, &history, "load", strike);

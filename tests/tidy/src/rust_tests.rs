@@ -93,7 +93,7 @@ impl Suite {
 
     /// A container of a step that runs beside it would inherit its disks, and keep them mounted.
     ///
-    /// Its temporary files are in memory: other steps can stall syncs for seconds, and then the ledger loses its leader. The long run
+    /// Its temporary files are in memory: other steps can stall syncs for seconds, and a node then reports that its disk hangs. The long run
     /// writes too much for that, and covers real syncs.
     fn command_with_own_mounts(&self, depth: Depth) -> Command {
         if !succeeds(Command::new("unshare").args(["--mount", "true"])) {

@@ -233,7 +233,8 @@ pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
         }
         LedgerState::NoMajority => {
             format!(
-                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters} voters) can be reached"
+                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters} voters) can be reached, \
+                 or this node's disk is full"
             )
         }
         LedgerState::UpgradeNeeded => format!("ledger {id}: it has events of a newer version; upgrade this node"),

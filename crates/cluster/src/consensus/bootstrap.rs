@@ -259,7 +259,7 @@ pub(super) async fn start_raft(shared: &Shared, id: StoredSeat) -> Result<(), St
     };
     let network = Network { peers: Arc::clone(&shared.peers), ledger: id.ledger, disk: shared.disk.clone() };
     let state = StateMachine::new(shared.disk.clone(), Some(id), shared.progress.clone());
-    let log = LogStore::new(shared.disk.clone(), id.seat);
+    let log = LogStore::new(shared.disk.clone(), Arc::clone(&shared.log_writes), id.seat);
     let raft = Raft::new(id.seat.number(), Arc::new(config), network, log, state).await;
     shared.seat.set(Seat::new(id, raft.map_err(|error| StartError::Refused(error.to_string()))?));
     Ok(())

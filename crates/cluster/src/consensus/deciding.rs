@@ -251,7 +251,7 @@ impl Decider<'_> {
         let writing = seat.raft.client_write(Proposal(entry.into()));
         tokio::pin!(writing);
         loop {
-            let expiry = self.backlog.front().map(|request| request.since + timing.quorum);
+            let oldest = self.backlog.front().map(|request| request.since);
             tokio::select! {
                 biased;
                 written = &mut writing => {
@@ -260,7 +260,7 @@ impl Decider<'_> {
                 }
                 () = sleep_until(since + timing.commit) => return None,
                 next = self.queue.recv(), if self.backlog.len() < QUEUE_MAX => self.backlog.push_back(next?),
-                () = sleep_until(expiry.unwrap_or(since)), if expiry.is_some() => reject(self.backlog.pop_front()),
+                () = self.shared.queue_timeout(oldest) => reject(self.backlog.pop_front()),
             }
         }
     }

@@ -1,14 +1,12 @@
-//! The heartbeat and election timers, with pre-vote and check-quorum. openraft's own timers are off.
+//! The heartbeat and election timers, with pre-vote. openraft's own timers are off.
 //!
 //! Without pre-vote (Ongaro's thesis, section 9.6), a partitioned voter would keep raising its term, and depose the leader on its return.
 //! A leader that has lost its quorum keeps its role but almost stops sending heartbeats, so that the followers that still hear it can
 //! elect a successor.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::id::NodeId;
 use tokio::time::{Instant, sleep};
 
 use super::peer_status::{self, PeerStatus, log_rank};
@@ -50,6 +48,10 @@ pub(super) async fn run(shared: Arc<Shared>) {
         if !seat.is_voter() {
             continue;
         }
+        if shared.log_writes.voting_for().is_some() {
+            timer_started = Instant::now();
+            continue;
+        }
         // `Some` only if a leader was heard after the timer started.
         let since_contact = shared.contact.silence().filter(|silence| *silence < timer_started.elapsed());
         if since_contact.is_some() && attempts > 0 {
@@ -81,13 +83,16 @@ fn election_timeout(shared: &Shared, attempts: u32) -> Duration {
 
 /// Whether a quorum hears no leader and has no log that is more up to date. Otherwise this candidate would only delay a better one.
 async fn wins_pre_vote(shared: &Shared, seat: &Seat) -> bool {
-    let (voters, own) = (seat.voters(), seat.id.seat);
-    let others: BTreeSet<NodeId> =
-        voters.all().into_iter().filter(|(voter, _)| *voter != own).map(|(_, node)| node).collect();
-    let statuses = peer_status::poll(shared, others, shared.timing().election / 2).await;
+    let statuses = peer_status::poll(shared, seat.other_voters(), shared.timing().election / 2).await;
+    let statuses = || statuses.iter().filter(|peer| peer.is_in(seat.id.ledger));
+    if statuses().any(|peer| peer.leader == Some(peer.node)) {
+        shared.contact.record_poll();
+        // The leader lives, and probably waits for its disk. A successor helps only if its disk is faster.
+        if shared.log_writes.latest_sync() > shared.timing().election {
+            return false;
+        }
+    }
     let Ok(log) = shared.ledger().log_ends() else { return false };
-    let grants = |peer: &PeerStatus| {
-        peer.is_in(seat.id.ledger) && peer.leader.is_none() && log_rank(peer.last) <= log_rank(log.last)
-    };
-    voters.have_quorum(|voter, node| voter == own || statuses.iter().any(|peer| peer.node == node && grants(peer)))
+    let grants = |peer: &&PeerStatus| peer.leader.is_none() && log_rank(peer.last) <= log_rank(log.last);
+    seat.has_quorum_with(&statuses().filter(grants).map(|peer| peer.node).collect())
 }

@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use plimsoll_domain::ledger::Command;
 use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::timeout;
 
 use super::command_queue::{QUEUE_MAX, Request, next_batch, reject};
 use super::peers::Unanswered;
@@ -23,7 +23,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut queue: mpsc::Receiver<Request>)
             in_flight.push(forward(&shared, next_batch(&mut backlog)));
         }
         // An unsent command expires before its caller gives up, so the caller learns for certain that it will not commit.
-        let expiry = backlog.front().map(|request| request.since + shared.timing().quorum);
+        let oldest = backlog.front().map(|request| request.since);
         tokio::select! {
             biased;
             Some(()) = in_flight.next() => {}
@@ -31,7 +31,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut queue: mpsc::Receiver<Request>)
                 Some(next) => backlog.push_back(next),
                 None => return,
             },
-            () = sleep_until(expiry.unwrap_or_else(Instant::now)), if expiry.is_some() => reject(backlog.pop_front()),
+            () = shared.queue_timeout(oldest) => reject(backlog.pop_front()),
         }
         assert!(backlog.len() <= QUEUE_MAX, "the backlog is bounded, but has {} commands", backlog.len());
         backlog.extend(std::iter::from_fn(|| queue.try_recv().ok()).take(QUEUE_MAX - backlog.len()));

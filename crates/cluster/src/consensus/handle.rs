@@ -24,7 +24,11 @@ use super::peers::Peers;
 use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
 use super::state_machine::{self, Progress};
 use super::status::{LedgerState, LedgerStatus};
-use super::{bootstrap, deciding, election, forwarding, quorum_recovery, read_index, rpc_handlers, submitting, voters};
+use super::{
+    bootstrap, deciding, election, forwarding, leadership, quorum_recovery, read_index, rpc_handlers, submitting,
+    voters,
+};
+use crate::clock::NodeClock;
 use crate::mutex::lock;
 
 pub struct ConsensusOptions {
@@ -33,7 +37,7 @@ pub struct ConsensusOptions {
     pub disk: LedgerDisk,
     pub peers: Arc<dyn Peers>,
     /// The source of the events' timestamps.
-    pub wall_clock: WallClock,
+    pub clock: NodeClock,
     /// Whether this node forms a ledger by itself if it has none. That is safe only if it has never known another member.
     pub forms_alone: bool,
     /// The seed for ids and election timeouts. It must differ at each start.
@@ -55,7 +59,7 @@ impl fmt::Debug for Consensus {
 impl Consensus {
     /// Starts the Raft server, if this node has a seat or forms a ledger alone, and the background tasks.
     pub async fn start(options: ConsensusOptions) -> Result<(Self, ConsensusTasks), StartError> {
-        let ConsensusOptions { node, disk, peers, wall_clock, forms_alone, seed } = options;
+        let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
         let (to_decide, deciding_queue) = mpsc::channel(QUEUE_MAX);
         let (to_forward, forwarding_queue) = mpsc::channel(QUEUE_MAX);
         let mut progress = Progress::default();
@@ -65,8 +69,8 @@ impl Consensus {
             node,
             disk,
             peers,
-            ledger_clock: without_jumps(Arc::clone(&wall_clock)),
-            wall_clock,
+            ledger_clock: without_jumps(clock.as_wall_clock()),
+            clock,
             served_before_start,
             random: SplitMix64::new(seed),
             to_decide: CommandQueue(to_decide),
@@ -74,6 +78,7 @@ impl Consensus {
             seat: CurrentSeat::default(),
             progress: watch::Sender::new(progress),
             contact: LeaderContact::new(),
+            log_writes: Arc::default(),
             formation: Formation::default(),
             reported_seats: ReportedSeats::default(),
             divergence: Divergence::default(),
@@ -89,6 +94,7 @@ impl Consensus {
         let mut tasks = JoinSet::new();
         tasks.spawn(bootstrap::run(Arc::clone(&shared)));
         tasks.spawn(election::run(Arc::clone(&shared)));
+        tasks.spawn(leadership::run(Arc::clone(&shared)));
         tasks.spawn(voters::run(Arc::clone(&shared)));
         tasks.spawn(read_index::run(Arc::clone(&shared)));
         tasks.spawn(state_machine::sync_applied(shared.disk.clone(), shared.progress.clone()));
@@ -291,7 +297,7 @@ impl Consensus {
     /// The start of a retention period: the later of [`Consensus::now`] and the wall clock. After a machine has slept for days, the ledger
     /// accepts the jump of its clock only an hour later, and data that is created meanwhile must not expire early.
     pub fn kept_from(&self) -> UnixNanos {
-        self.now().max((self.shared.wall_clock)())
+        self.now().max(self.shared.clock.time().after(self.shared.clock.possible_lag()))
     }
 
     pub(crate) fn downgrade(&self) -> WeakConsensus {

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{LogId, LogState, RaftLogReader, StorageError, StorageIOError, Vote};
@@ -10,6 +11,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
 use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
 
+use super::log_writes::LogWrites;
 use super::translate::{Entry, Types, ballot_of, entry, failed, log_entry_of, log_id, place_of, vote};
 
 /// The approximate size limit of an `AppendEntries`, which has to arrive within the RPC timeout. At least one entry is sent.
@@ -18,14 +20,15 @@ const SENT_BYTES_MAX: usize = 128 << 10;
 #[derive(Debug, Clone)]
 pub(super) struct LogStore {
     disk: LedgerDisk,
+    writes: Arc<LogWrites>,
     seat: SeatId,
     /// The term that this seat has won since its start, unless it has voted since.
     leader_term: Option<u64>,
 }
 
 impl LogStore {
-    pub(super) const fn new(disk: LedgerDisk, seat: SeatId) -> Self {
-        Self { disk, seat, leader_term: None }
+    pub(super) const fn new(disk: LedgerDisk, writes: Arc<LogWrites>, seat: SeatId) -> Self {
+        Self { disk, writes, seat, leader_term: None }
     }
 
     fn read(&self, from: u64, before: u64, bytes_max: usize) -> Result<Vec<Entry>, LedgerError> {
@@ -73,7 +76,7 @@ impl RaftLogStorage<Types> for LogStore {
         let vote = move |writer: &mut LedgerWriter| writer.vote(&ballot);
         let saved = match planted::has(Bug::VoteUnsynced) {
             true => self.disk.write(vote).await,
-            false => self.disk.write_durably(vote).await,
+            false => self.writes.vote(ballot.candidate, self.disk.write_durably(vote)).await,
         };
         saved.map_err(failed(StorageIOError::write_vote))?;
         let Ballot { term, candidate, is_elected } = ballot;
@@ -108,7 +111,7 @@ impl RaftLogStorage<Types> for LogStore {
         let written = match planted::has(Bug::LogUnsynced) {
             true => self.disk.write(append).await,
             false if is_own => self.disk.write_ahead(index, append).await,
-            false => self.disk.write_durably(append).await,
+            false => self.writes.sync(self.disk.write_durably(append)).await,
         };
         written.map_err(failed(StorageIOError::write_logs))?;
         synced.log_io_completed(Ok(()));

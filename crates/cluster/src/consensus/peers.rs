@@ -34,6 +34,11 @@ pub trait Peers: Send + Sync + 'static {
 
     /// Sends an RPC. Dropping the future cancels it.
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_>;
+
+    /// Sends large packets to a node and back, on the connection of the RPCs. If the network drops them, that connection stalls.
+    fn echo(&self, _: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(std::future::ready(()))
+    }
 }
 
 /// Why an RPC has no answer.

@@ -15,7 +15,7 @@ use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;
 
 use super::peers::{Peers, Unanswered};
-use super::timing::RPC_TIMEOUT;
+use super::timing::WRITE_TIMEOUT;
 use super::translate::{Types, ballot_of, log_entry_of, log_id, place_of, seats_of, vote};
 
 /// The time limit of one attempt at a snapshot transfer. The next attempt resumes it.
@@ -68,7 +68,7 @@ impl Client {
     }
 
     async fn ask(&self, question: Question) -> Result<Answer, RpcError> {
-        let asking = timeout(RPC_TIMEOUT, self.peers.ask(self.node, question));
+        let asking = timeout(WRITE_TIMEOUT, self.peers.ask(self.node, question));
         asking.await.unwrap_or(Err(Unanswered::Unknown)).map_err(|error| unanswered(error).into())
     }
 }
@@ -94,7 +94,7 @@ impl RaftNetwork<Types> for Client {
             && !planted::has(Bug::DecidedUnsynced)
         {
             // The commit index counts the leader's own disk, which may still be syncing: see `LogStore::append`.
-            let synced = timeout(RPC_TIMEOUT, self.disk.synced(committed.index));
+            let synced = timeout(WRITE_TIMEOUT, self.disk.synced(committed.index));
             synced.await.ok().and_then(Result::ok).ok_or_else(|| unanswered(Unanswered::NotHeard))?;
         }
         match self.ask(question).await? {

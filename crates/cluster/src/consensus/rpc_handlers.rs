@@ -132,10 +132,11 @@ async fn decide_forwarded(shared: &Shared, sender: NodeId, commands: Vec<Command
     decided
 }
 
-/// The status also answers a pre-vote, so it names the leader only if that is known to be alive.
+/// The status also answers a pre-vote, so it names the leader only if that is known to be alive, or is being elected.
 fn status(shared: &Shared, seat: Option<&Seat>) -> Answer {
     let has_leader =
         |seat: &&Seat| (seat.is_leader() && !shared.should_step_down(seat)) || shared.heard_leader_within(1);
+    let candidate = seat.zip(shared.log_writes.voting_for()).and_then(|(seat, candidate)| seat.node_of(candidate));
     let StoredApplied { place, events, state, .. } = shared.ledger().applied().unwrap_or_default();
     Answer::Standing {
         former: shared.ledger().former().unwrap_or_default(),
@@ -146,7 +147,7 @@ fn status(shared: &Shared, seat: Option<&Seat>) -> Answer {
         fold_version: FOLD_VERSION,
         // A leaving member reports no seat, so that the leader replaces it.
         seat: seat.filter(|_| shared.is_member(shared.node)).map(|seat| seat.id),
-        leader: seat.filter(has_leader).and_then(Seat::leader),
+        leader: candidate.or_else(|| seat.filter(has_leader).and_then(Seat::leader)),
     }
 }
 

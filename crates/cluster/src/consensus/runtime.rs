@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
-use super::timing::RPC_TIMEOUT;
+use super::timing::WRITE_TIMEOUT;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Runtime;
@@ -37,7 +37,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration.max(RPC_TIMEOUT * 2), future)
+        TokioRuntime::timeout(duration.max(WRITE_TIMEOUT * 2), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {

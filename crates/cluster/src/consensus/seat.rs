@@ -1,6 +1,6 @@
 //! A seat, which is this node's Raft server in one ledger, and its view of roles and membership.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::metrics::RaftServerMetrics;
 use openraft::{RaftMetrics, ServerState};
@@ -69,6 +69,15 @@ impl Seat {
         let membership = metrics.membership_config.membership();
         let voter = |seat: &u64| Some((SeatId::new(*seat), NodeId::new(*membership.get_node(seat)?)));
         Voters(membership.get_joint_config().iter().map(|set| set.iter().filter_map(voter).collect()).collect())
+    }
+
+    pub(super) fn other_voters(&self) -> BTreeSet<NodeId> {
+        self.voters().all().into_iter().filter(|(voter, _)| *voter != self.id.seat).map(|(_, node)| node).collect()
+    }
+
+    /// Whether this seat and those of `others` are a quorum.
+    pub(super) fn has_quorum_with(&self, others: &BTreeSet<NodeId>) -> bool {
+        self.voters().have_quorum(|voter, node| voter == self.id.seat || others.contains(&node))
     }
 
     /// The read index, or `None` unless a quorum confirms this seat's leadership in time.

@@ -13,25 +13,27 @@ use plimsoll_store::ledger::{Ledger, LedgerDisk};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard, OwnedSemaphorePermit, Semaphore, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::command_queue::CommandQueue;
 use super::error::SubmitError;
 use super::leases::Leases;
+use super::log_writes::LogWrites;
 use super::peers::Peers;
 use super::seat::{Seat, VOTERS};
 use super::state_machine::Progress;
 use super::status::LedgerState;
-use super::timing::{RPC_TIMEOUT, Timing};
+use super::timing::{QUEUED_MAX, STALL_MAX, Timing, WRITE_TIMEOUT};
+use crate::clock::NodeClock;
 use crate::mutex::lock;
 
 pub(super) struct Shared {
     pub(super) node: NodeId,
     pub(super) disk: LedgerDisk,
     pub(super) peers: Arc<dyn Peers>,
-    /// The wall clock without its jumps. It stamps events.
+    /// The node's time without its large jumps. It stamps events.
     pub(super) ledger_clock: WallClock,
-    pub(super) wall_clock: WallClock,
+    pub(super) clock: NodeClock,
     /// The highest log index whose effects this node may have served before it started.
     pub(super) served_before_start: u64,
     pub(super) random: SplitMix64,
@@ -43,8 +45,9 @@ pub(super) struct Shared {
     pub(super) seat: CurrentSeat,
     /// Advanced by `state_machine`, and reset when the seat changes. `snapshot_transfer` may mark it as stopped.
     pub(super) progress: watch::Sender<Progress>,
-    /// Changed by `rpc_handlers` and `snapshot_transfer` on a follower, and by `election` on the leader.
+    /// Changed by `rpc_handlers` and `snapshot_transfer` on a follower, and by `election` and `leadership`.
     pub(super) contact: LeaderContact,
+    pub(super) log_writes: Arc<LogWrites>,
     /// Changed by `bootstrap`.
     pub(super) formation: Formation,
     /// Changed by `voters`.
@@ -92,14 +95,31 @@ impl Shared {
         self.disk.has_room() && self.peers.may_lead() && !self.divergence.has_diverged()
     }
 
-    /// Check-quorum: whether this node is the leader, but is unfit or has not heard from a quorum for two election timeouts.
+    /// Whether this node is the leader, but is unfit, cannot commit, or has not heard from a quorum for two election timeouts.
     pub(super) fn should_step_down(&self, seat: &Seat) -> bool {
         let silence = seat.metrics().millis_since_quorum_ack.map(Duration::from_millis);
+        let silence_max = self.timing().election * 2;
         // A new leader has no acknowledgement yet, so its time counts from the election.
+        let is_acknowledged =
+            || silence.or_else(|| self.contact.led_for()).is_none_or(|silence| silence <= silence_max);
         let has_quorum =
-            || silence.or_else(|| self.contact.led_for()).is_none_or(|silence| silence <= self.timing().election * 2);
+            || !self.contact.is_stalled() && (is_acknowledged() || self.contact.polled_within(silence_max));
         // This runs for each request, so the disk is checked last.
-        seat.is_leader() && !(has_quorum() && self.may_lead())
+        seat.is_leader() && !(has_quorum() && !self.disk.hangs() && self.may_lead())
+    }
+
+    /// Whether this follower has heard the leader lately. It polls once in two election timeouts at least, if heartbeats stay away.
+    fn has_live_leader(&self) -> bool {
+        self.heard_leader_within(2) || self.contact.polled_within(self.timing().election * 3)
+    }
+
+    /// Waits until a command that was queued at `since` has to be rejected. It waits longer while the ledger is only slow.
+    pub(super) async fn queue_timeout(&self, since: Option<Instant>) {
+        let Some(since) = since else { return std::future::pending().await };
+        sleep_until(since + self.timing().quorum).await;
+        while since.elapsed() < QUEUED_MAX && self.state() == LedgerState::Ready {
+            sleep(self.timing().heartbeat).await;
+        }
     }
 
     /// Whether this node leads a new ledger whose voters are not promoted yet, although there are enough members. A write would be on one
@@ -126,7 +146,7 @@ impl Shared {
             LedgerState::Diverged
         } else if !seat.is_admitted() || self.awaits_voters(&seat) {
             LedgerState::Forming
-        } else if knows_leader && (seat.is_leader() || self.heard_leader_within(2)) && !self.should_step_down(&seat) {
+        } else if knows_leader && (seat.is_leader() || self.has_live_leader()) && !self.should_step_down(&seat) {
             LedgerState::Ready
         } else {
             LedgerState::NoMajority
@@ -196,6 +216,9 @@ impl CurrentSeat {
 pub(super) struct LeaderContact {
     last_heard: Mutex<Option<Instant>>,
     leading_since: Mutex<Option<Instant>>,
+    /// When a poll last showed a leader that it has a quorum, or a follower that the leader lives.
+    polled: Mutex<Option<Instant>>,
+    awaits_commit_since: Mutex<Option<Instant>>,
     rpc_permits: Arc<Semaphore>,
 }
 
@@ -205,7 +228,13 @@ impl LeaderContact {
 
     pub(super) fn new() -> Self {
         let rpc_permits = Arc::new(Semaphore::new(Self::RPC_PERMITS));
-        Self { last_heard: Mutex::default(), leading_since: Mutex::default(), rpc_permits }
+        Self {
+            last_heard: Mutex::default(),
+            leading_since: Mutex::default(),
+            polled: Mutex::default(),
+            awaits_commit_since: Mutex::default(),
+            rpc_permits,
+        }
     }
 
     /// Counts an incoming RPC as in progress until the result is dropped. Returns `None` if too many are.
@@ -217,11 +246,11 @@ impl LeaderContact {
         *lock(&self.last_heard) = Some(Instant::now());
     }
 
-    /// The time since the leader was last heard, if it ever was. It is zero while an RPC waits for the local disk, up to [`RPC_TIMEOUT`]:
+    /// The time since the leader was last heard, if it ever was. It is zero while an RPC waits for the local disk, up to [`WRITE_TIMEOUT`]:
     /// a slow disk is no reason for an election.
     pub(super) fn silence(&self) -> Option<Duration> {
         let silence = lock(&self.last_heard).map(|heard| heard.elapsed())?;
-        let is_writing = self.rpc_permits.available_permits() < Self::RPC_PERMITS && silence < RPC_TIMEOUT;
+        let is_writing = self.rpc_permits.available_permits() < Self::RPC_PERMITS && silence < WRITE_TIMEOUT;
         Some(if is_writing { Duration::ZERO } else { silence })
     }
 
@@ -229,6 +258,23 @@ impl LeaderContact {
     pub(super) fn observe_role(&self, seat: &Seat) {
         let mut since = lock(&self.leading_since);
         *since = since.or_else(|| Some(Instant::now())).filter(|_| seat.is_leader() && !seat.leads_alone());
+    }
+
+    pub(super) fn record_poll(&self) {
+        *lock(&self.polled) = Some(Instant::now());
+    }
+
+    fn polled_within(&self, time: Duration) -> bool {
+        lock(&self.polled).is_some_and(|polled| polled.elapsed() <= time)
+    }
+
+    /// Records since when this leader has waited for a commit, if it does.
+    pub(super) fn await_commit(&self, since: Option<Instant>) {
+        *lock(&self.awaits_commit_since) = since;
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        lock(&self.awaits_commit_since).is_some_and(|since| since.elapsed() >= STALL_MAX)
     }
 
     fn led_for(&self) -> Option<Duration> {

@@ -10,8 +10,9 @@ use openraft::{LogId, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError,
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_wire::record::ledger::{LogEntry, StoredApplied, StoredSeat};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
+use super::timing::WRITE_TIMEOUT;
 use super::translate::{Entry, Outcome, Types, failed, log_entry_of, place_of, seats_of, snapshot};
 
 /// How far a node has applied the log.
@@ -140,6 +141,9 @@ impl RaftStateMachine<Types> for StateMachine {
 /// The delay between applying an entry and syncing the state. Under constant writes it costs one sync each time, so it is not shorter.
 const SYNC_DELAY: Duration = Duration::from_secs(1);
 
+/// The pause after that sync, in multiples of its duration. On a slow disk, a write would otherwise wait behind several such syncs.
+const SYNC_PAUSE_FACTOR: u32 = 4;
+
 /// Syncs the state soon after the last write. Normally the sync of the next log entry covers it. After the last entry, a power cut would
 /// roll back data that clients have read, and only a quorum could confirm that its log entries were committed.
 pub(super) async fn sync_applied(disk: LedgerDisk, progress: watch::Sender<Progress>) {
@@ -147,8 +151,10 @@ pub(super) async fn sync_applied(disk: LedgerDisk, progress: watch::Sender<Progr
     while progress.changed().await.is_ok() {
         sleep(SYNC_DELAY).await;
         progress.mark_unchanged();
+        let began = Instant::now();
         if let Err(error) = disk.write_durably(|_| Ok(())).await {
             tracing::debug!(%error, "cannot sync the applied events of the ledger");
         }
+        sleep(began.elapsed().min(WRITE_TIMEOUT) * SYNC_PAUSE_FACTOR).await;
     }
 }

@@ -56,6 +56,10 @@ struct World {
     broken_clock: Option<NodeId>,
     /// How much longer than a moment the disks take to sync.
     slowness: Duration,
+    /// Nodes whose disks are fast all the same.
+    fast: BTreeSet<NodeId>,
+    /// A node whose entries are lost on the way, while its heartbeats pass.
+    losing_entries: Option<NodeId>,
 }
 
 #[derive(Clone, Default)]
@@ -86,6 +90,10 @@ impl Peers for NodePeers {
             {
                 *asked += 1;
                 assert!(*asked < 10_000, "it is asked again and again, in no time");
+                return Err(Unanswered::Unknown);
+            }
+            let has_entries = matches!(&question, Question::Append { entries, .. } if !entries.is_empty());
+            if has_entries && self.0.0.lock().unwrap().losing_entries == Some(self.1) {
                 return Err(Unanswered::Unknown);
             }
             let is_gone = |gone: NodeId| gone == self.1 || gone == node;
@@ -121,7 +129,10 @@ impl Net {
         let id = NodeId::new(number);
         let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(engine.clone())).unwrap());
         let net = self.clone();
-        let sync = move || sleep(Duration::from_millis(1) + net.0.lock().unwrap().slowness);
+        let sync = move || {
+            let world = net.0.lock().unwrap();
+            sleep(Duration::from_millis(1) + if world.fast.contains(&id) { Duration::ZERO } else { world.slowness })
+        };
         let working = tokio::spawn(work.run_as_task(sync));
         let region = Region::parse(["eu", "us", "ap"][usize::try_from(number % 3).unwrap()]).unwrap();
         let seed = {
@@ -140,7 +151,7 @@ impl Net {
             node: id,
             disk,
             peers: Arc::new(NodePeers(self.clone(), id)),
-            wall_clock: Arc::new(wall_clock),
+            clock: crate::clock::NodeClock::start(Arc::new(wall_clock)),
             forms_alone,
             seed,
         };
@@ -275,7 +286,7 @@ fn the_storage_passes_the_suite_of_openraft() {
             let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
             let working = tokio::spawn(work.run_as_task(|| std::future::ready(())));
             let state = StateMachine::new(disk.clone(), None, watch::Sender::new(Progress::default()));
-            Ok((working, LogStore::new(disk, SeatId::new(1)), state))
+            Ok((working, LogStore::new(disk, Arc::default(), SeatId::new(1)), state))
         }
     }
     Suite::test_all(Builder).unwrap();

@@ -2,8 +2,18 @@
 
 use std::time::Duration;
 
-/// How long a peer may take to answer, including the sync of its disk. The RPC is retried after that.
+/// How long a peer may take to answer. The RPC is retried after that.
 pub(super) const RPC_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The same for votes and entries, which wait for the peer's disk: for a sync of 3 s that is under way, and then for their own.
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(7);
+
+/// A leader steps down if none of its entries commits for this long. With syncs of 3 s, an entry can take 9 s.
+pub(super) const STALL_MAX: Duration = Duration::from_secs(15);
+
+/// How long a command may wait behind others while the ledger is slow but has a quorum. That leaves time to commit it, or to reject it for
+/// certain before its caller gives up.
+pub(super) const QUEUED_MAX: Duration = Duration::from_millis(6_500);
 
 /// The values that depend on the round-trip time between the members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -50,7 +50,7 @@ pub(crate) fn record_peer(context: &Context, hello: Hello) {
     context.lifecycle.set_contacted();
     let (node, generation) = (member.node, member.generation);
     context.merge_roster(std::iter::once(RosterEntry { member, gone: false }).chain(roster));
-    context.roster.set_last_seen(node, context.clock.wall());
+    context.roster.set_last_seen(node, context.clock.time());
     // If the queue is full, SWIM learns of the peer by gossip.
     let _ = context.failure_detector.try_send(Input::Met { node, generation });
 }
@@ -62,8 +62,8 @@ pub(crate) fn make_room(context: &Context, newcomer: NodeId) -> Result<(), Hello
 
 fn is_dead(context: &Context, peer: &Peer) -> bool {
     let is_alive = peer.link.is_some() || peer.calls() || peer.liveness != Liveness::Down;
-    let last_seen = peer.last_seen.unwrap_or_default().max(context.clock.started_at);
-    let silent = context.clock.wall().get().saturating_sub(last_seen.get());
+    let last_seen = peer.last_seen.unwrap_or_default().max(context.clock.started_at());
+    let silent = context.clock.time().get().saturating_sub(last_seen.get());
     !is_alive && Duration::from_nanos(silent) >= DEAD_AFTER
 }
 

@@ -1,121 +1,160 @@
-//! Fences writes while this node's clock is wrong, so that its stamps cannot win or lose last-writer-wins unfairly.
+//! Decides on the steps of the wall clock, and fences writes while this node's time is wrong: its stamps would win or lose unfairly.
 //!
-//! The offsets come from the heartbeats of feeds. A member accepts no writes after a start until it has some: clocks are often
-//! wrong just after a boot, and peers would refuse a stamp from the future until that time has come.
+//! `clock_readings` brings the clocks of the others, and [`Comparison`] has the rules. A member accepts no writes after a start until it has
+//! compared: clocks are often wrong just after a boot, and peers would refuse a stamp from the future until that time has come.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::skew::{self, Skew};
+use plimsoll_domain::checked_clock::{Comparison, Step, Verdict};
+use plimsoll_domain::skew::Skew;
 use plimsoll_store::error::Fence;
-use tokio::time::sleep;
+use tokio::time::{Instant, timeout};
 
+use crate::clock::{Now, POLL_INTERVAL};
 use crate::context::Context;
-use crate::members::roster::Peer;
+use crate::members::clock_readings::{compare, may_have_slept, reading_of};
+use crate::members::roster::Liveness;
+use crate::mutex::lock;
 
-/// How often the clocks are compared, and how often before the first time.
-const INTERVAL: Duration = Duration::from_millis(500);
-const INTERVAL_FIRST: Duration = Duration::from_millis(20);
+/// How often the clocks are compared after a start or a step. Nodes that follow a common step do so within this time of each other.
+const CHECKING_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The least and the most time that a starting node waits for the offsets of its peers.
-const WAIT_MIN: Duration = Duration::from_millis(300);
-const WAIT_MAX: Duration = Duration::from_secs(3);
+/// The longest wait of a post after a step.
+const POST_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Fences the node while its clock is off, and lifts the fence when it is right again.
+/// How long members may take to answer after a step. The decision then comes before the posts stop waiting.
+const ASKING_TIME_MAX: Duration = Duration::from_millis(850);
+
+/// How long a starting node waits for most members to answer.
+const START_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Waits for the decision on a jump forward: if the machine has slept, the time that the node had would lose to earlier posts. After a
+/// jump back that time is as good as it was before.
+pub(crate) async fn checked(context: &Context) {
+    let (check, wall_ahead) = (&context.clock_check, context.clock.now().wall_ahead);
+    if may_have_slept(*check.decided.borrow(), wall_ahead) {
+        let mut decided = check.decided.subscribe();
+        check.due.notify_one();
+        // The wall clock may also have jumped back meanwhile.
+        let is_decided = |decided: &Skew| !may_have_slept(*decided, wall_ahead.min(context.clock.now().wall_ahead));
+        let _is_in_time = timeout(POST_WAIT_MAX, decided.wait_for(is_decided)).await;
+    }
+}
+
+/// Compares the clocks, for ever.
 pub(crate) async fn watch(context: Arc<Context>) {
-    // How far the wall clock was ahead of the monotonic one when it was found to be wrong.
-    let mut found_wrong = None;
+    let check = &context.clock_check;
+    let mut asking_since = None;
     loop {
-        let is_new = context.projections.fence() == Some(Fence::Uncompared);
-        sleep(if is_new { INTERVAL_FIRST } else { INTERVAL }).await;
-        let before = context.projections.fence();
-        if !matches!(before, None | Some(Fence::Clock | Fence::Ahead | Fence::Uncompared)) {
-            continue;
+        let now = context.clock.read();
+        check.step.send_if_modified(|step| std::mem::replace(step, now.step) != now.step);
+        let is_new = may_have_slept(*check.decided.borrow(), now.moment.wall_ahead);
+        let waits = is_new
+            && now.step.is_some()
+            && awaits_answers(&context, now)
+            && asking_since.get_or_insert_with(Instant::now).elapsed() < ASKING_TIME_MAX;
+        if !waits {
+            asking_since = None;
+            decide(&context, now);
+            check.decided.send_replace(now.moment.wall_ahead);
         }
-        let (offsets, wall_ahead) = (offsets(&context), context.clock.now().wall_ahead);
-        let median = skew::median(offsets.clone());
-        let was_set = found_wrong.is_some_and(|then| (wall_ahead - then).abs() > context.options.drift_max / 2);
-        let keeps_fence = match before {
-            // This fence also keeps a starting node from accepting writes that no peer could replicate because of a missed purge.
-            Some(Fence::Uncompared) => {
-                context.lifecycle.missed_purge() || (median.is_none() && !has_compared(&context, offsets.len()))
-            }
-            // Without a median there are too few peers to clear the clock, unless it was set since and all of them agree with it.
-            Some(Fence::Clock) => median.is_none() && !(was_set && do_all_agree(&context, &offsets)),
-            _ => false,
-        };
-        let after = if median.is_some_and(|median| skew::is_off(median, context.options.drift_max)) {
-            Some(Fence::Clock)
-        } else if is_ahead(&context, median.or(offsets.first().copied())) {
-            Some(Fence::Ahead)
-        } else {
-            before.filter(|_| keeps_fence)
-        };
-        if after == before {
-            continue;
-        }
-        if after == Some(Fence::Clock) {
-            found_wrong = Some(wall_ahead);
-        }
-        report(before, after, median);
-        // Another fence may have been set meanwhile, and must stay.
+        let is_checking = now.step.is_some() || context.projections.fence() == Some(Fence::Uncompared);
+        let _is_woken =
+            timeout(if is_checking { CHECKING_INTERVAL } else { POLL_INTERVAL }, check.due.notified()).await;
+    }
+}
+
+/// Whether a member has not answered yet that is likely to. After a sleep the connections are gone, but the members still count as alive.
+fn awaits_answers(context: &Context, now: Now) -> bool {
+    context.roster.view(|peers| {
+        let members = peers.values().filter(|peer| !peer.entry.gone);
+        let mut alive = members.filter(|peer| peer.link.is_some() || peer.liveness != Liveness::Down);
+        alive.any(|peer| reading_of(peer, now).is_none())
+    })
+}
+
+fn decide(context: &Context, now: Now) {
+    let step = now.step.filter(|step| compare(context, now).approves(*step));
+    // The fence goes by the time after the step, and is up before that time is used.
+    let time = step.map_or(now.time, |_| now.moment.steady.plus(now.moment.wall_ahead));
+    let before = context.projections.fence();
+    let after = next_fence(context, before, Now { time, ..now }, step);
+    // Another fence may have been set meanwhile, and must stay.
+    if after.is_some() {
         context.projections.replace_fence(before, after);
-        // While its clock is wrong the node follows all feeds, to get enough offsets.
+    }
+    step.into_iter().for_each(|step| context.clock.follow(step));
+    context.projections.replace_fence(before, after);
+    if after != before {
+        // While its time is wrong the node follows the feeds of all earlier releases.
         context.roster.notify();
     }
 }
 
-fn report(before: Option<Fence>, after: Option<Fence>, median: Option<Skew>) {
-    match after {
-        Some(Fence::Clock) => {
-            let ahead_ms = median.unwrap_or_default().0 / -1_000_000;
-            tracing::error!(
-                ahead_ms,
-                "this node's clock is wrong: it differs too much from those of the other members. Writes are refused"
-            );
-        }
-        Some(_) => tracing::error!(
+fn next_fence(context: &Context, before: Option<Fence>, now: Now, followed: Option<Step>) -> Option<Fence> {
+    if matches!(before, Some(Fence::Identity | Fence::NoMember)) {
+        return before;
+    }
+    let comparison = compare(context, now);
+    let verdict = comparison.verdict();
+    note_verdict(context, verdict, now);
+    // Twice the drift: a clock may have been a little ahead, and be a little behind now.
+    let is_set_back = before == Some(Fence::Ahead) || followed.is_some_and(|step| step.size < Skew(0));
+    let ahead_max = context.options.drift_max * if is_set_back { 1 } else { 2 };
+    let after = match (verdict, before) {
+        (Verdict::Wrong(_), _) | (Verdict::Unknown, Some(Fence::Clock)) => Some(Fence::Clock),
+        _ if stamps_ahead(context, &comparison, now) > ahead_max => Some(Fence::Ahead),
+        // This fence also keeps a starting node from accepting writes that no peer could replicate because of a missed purge.
+        (_, Some(Fence::Uncompared)) if context.lifecycle.missed_purge() => before,
+        (_, Some(Fence::Uncompared)) if awaits_first_answers(context, &comparison) => before,
+        _ => None,
+    };
+    if after != before {
+        report(before, after, verdict);
+    }
+    after
+}
+
+fn note_verdict(context: &Context, verdict: Verdict, now: Now) {
+    let mut right_since = lock(&context.clock_check.right_since);
+    *right_since = match verdict {
+        Verdict::Right => right_since.or(Some(now.moment.steady)),
+        Verdict::Wrong(_) => None,
+        Verdict::Unknown => *right_since,
+    };
+}
+
+/// How far this node's latest stamp lies in the future of the others: they would refuse the next one. Without an answer it is zero, because
+/// this node's clock may be the one that is behind.
+fn stamps_ahead(context: &Context, comparison: &Comparison, now: Now) -> Duration {
+    let (Some(ahead), Ok(latest)) = (comparison.others_ahead(), context.projections.latest_time()) else {
+        return Duration::ZERO;
+    };
+    latest.since(now.moment.steady.plus(now.time_ahead() + ahead))
+}
+
+fn awaits_first_answers(context: &Context, comparison: &Comparison) -> bool {
+    let lacks_readings = comparison.verdict() == Verdict::Unknown && comparison.readings.len() < comparison.others;
+    // A missed purge shows when a feed begins.
+    let has_feed = context.roster.view(|peers| peers.values().any(|peer| peer.heartbeat.is_some()));
+    (lacks_readings || (comparison.others > 0 && !has_feed)) && context.clock.uptime() < START_WAIT_MAX
+}
+
+fn report(before: Option<Fence>, after: Option<Fence>, verdict: Verdict) {
+    match (after, verdict) {
+        (Some(_), Verdict::Wrong(others_ahead)) => tracing::error!(
+            ahead_ms = others_ahead.0 / -1_000_000,
+            "this node's clock is wrong: it differs too much from those of the other members. Writes are refused"
+        ),
+        (Some(_), _) => tracing::error!(
             "this node's clock was ahead when it accepted writes: writes are refused until the clock reaches that time"
         ),
-        None if before == Some(Fence::Uncompared) => {
+        (None, _) if before == Some(Fence::Uncompared) => {
             tracing::debug!("finished comparing this node's clock with those of the other members");
         }
-        None => tracing::info!("this node's clock agrees with those of the other members again: writes are accepted"),
+        (None, _) => {
+            tracing::info!("this node's clock agrees with those of the other members again: writes are accepted");
+        }
     }
-}
-
-/// How far the clocks of the peers that are connected are ahead of this node's.
-fn offsets(context: &Context) -> Vec<Skew> {
-    context.roster.view(|peers| {
-        let ahead = context.clock.now().wall_ahead;
-        // Offsets from before the wall clock was set, or the machine was suspended, are void.
-        let is_current = |peer: &&Peer| (ahead - peer.compared_wall_ahead).abs() <= context.options.drift_max;
-        let connected = peers.values().filter(|peer| peer.link.is_some()).filter(is_current);
-        connected.filter_map(Peer::offset).map(|offset| offset.skew - ahead).collect()
-    })
-}
-
-/// Whether the clocks of all peers that are connected were compared, and none is far from this node's.
-fn do_all_agree(context: &Context, offsets: &[Skew]) -> bool {
-    let connected = context.roster.links().len();
-    connected > 0
-        && offsets.len() == connected
-        && !offsets.iter().any(|offset| skew::is_off(*offset, context.options.drift_max))
-}
-
-/// Whether peers would refuse this node's next stamp, which cannot be earlier than its latest one. Without an offset the answer is
-/// no, because this node's wall clock may be the one that was set back.
-fn is_ahead(context: &Context, offset: Option<Skew>) -> bool {
-    let Some(offset) = offset else { return false };
-    let latest = context.projections.latest_time().map_or(0, |time| time.get());
-    let theirs = context.clock.wall().get().saturating_add_signed(offset.0);
-    // Twice the drift: a clock may have been a little ahead, and be a little behind now.
-    Duration::from_nanos(latest.saturating_sub(theirs)) > 2 * context.options.drift_max
-}
-
-/// Whether a starting node has waited enough. It gets offsets only from the peers whose feeds it follows.
-fn has_compared(context: &Context, compared: usize) -> bool {
-    let passed = context.clock.uptime();
-    let followed = context.roster.plan().len();
-    passed >= WAIT_MAX || followed > 0 && compared >= followed && passed >= WAIT_MIN
 }

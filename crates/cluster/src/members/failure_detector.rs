@@ -183,7 +183,7 @@ async fn send(context: &Context, to: NodeId, datagram: Vec<u8>) {
         Ok(datagrams) => datagrams,
         Err(error) => return tracing::debug!(peer = %to, %error, "a message of the membership was not answered"),
     };
-    context.roster.set_last_seen(to, context.clock.wall());
+    context.roster.set_last_seen(to, context.clock.time());
     if !datagrams.is_empty() {
         drop(context.failure_detector.send(Input::Received(datagrams, None)).await);
     }

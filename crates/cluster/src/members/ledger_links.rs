@@ -1,22 +1,25 @@
 //! The network of the ledger: implements [`Peers`] with the roster and a [`LinkPool`].
 //!
-//! Connecting can take longer than a Raft RPC may wait. So it happens in the background, and requests use the roster's connection
-//! until it succeeds.
+//! Connecting can take longer than a Raft RPC may wait. So it happens in the background, and requests take another route until it succeeds:
+//! the roster's connection, or a *detour* through a third member. The consensus does not see the route. So with one link down, the member
+//! beyond it still gets the log, and its writes still reach the leader.
 
+use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use http::StatusCode;
 use plimsoll_domain::id::{NodeId, Region};
+use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::error::Fence;
-use plimsoll_wire::peer::HAS_LEDGER;
 use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
+use plimsoll_wire::peer::{HAS_LEDGER, PASSES_ON};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::consensus::{Asking, Peers, Timing, Unanswered};
 use crate::context::Context;
-use crate::members::link_pool::LinkPool;
+use crate::members::link_pool::{LinkPool, Slot};
 use crate::members::roster::Peer;
 use crate::mutex::lock;
 use crate::net::link::{Link, LinkError};
@@ -30,10 +33,30 @@ const SILENCE_MARGIN: Duration = Duration::from_millis(500);
 /// A backstop: callers have shorter timeouts of their own.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
+/// How long a detour that works is kept after a connection fell silent. A new connection might fail in the same way, as when the link
+/// drops only large packets.
+const DETOUR_KEPT_FOR: Duration = Duration::from_secs(30);
+
+/// The size of an `echo` in both directions: more than a packet of any common network, jumbo frames included.
+pub(crate) const ECHO_BYTES: usize = 9_216;
+
+/// The paths of a detour, each followed by a node id: that of the target on the way to the third member, and that of the asker from there.
+pub(crate) const LEDGER_TO: &str = "ledger-to/";
+pub(crate) const LEDGER_FROM: &str = "ledger-from/";
+
 pub(crate) struct LedgerLinks {
     context: Arc<Context>,
     pool: Arc<LinkPool>,
     connecting: Mutex<JoinSet<()>>,
+}
+
+/// How one request travels.
+struct Route {
+    link: Link,
+    path: String,
+    time_max: Duration,
+    /// Which of the other routes it is, or `None` for the pool's connection.
+    fallback: Option<usize>,
 }
 
 impl LedgerLinks {
@@ -41,35 +64,45 @@ impl LedgerLinks {
         Self { context, pool: Arc::default(), connecting: Mutex::default() }
     }
 
-    /// The connection for a request to a node, and the timeout to use there.
-    fn link(&self, node: NodeId) -> Option<(Link, Duration)> {
-        let shared = |peer: &Peer| {
+    fn route(&self, node: NodeId) -> Option<Route> {
+        let address = |peer: &Peer| {
             let member = &peer.entry.member;
-            let has_ledger = !peer.entry.gone && member.versions.newest >= HAS_LEDGER;
-            has_ledger.then(|| (member.peer.clone(), peer.link.clone()))
+            (!peer.entry.gone && member.versions.newest >= HAS_LEDGER).then(|| member.peer.clone())
         };
-        let (address, shared) = self.context.roster.peer(node, shared)??;
+        let address = self.context.roster.peer(node, address)??;
         let silence_max = self.timing().quorum + SILENCE_MARGIN;
-        let own = self.pool.with_slot(node, |slot| {
-            let is_silent = slot.unanswered_since.is_some_and(|since| since.elapsed() > silence_max);
-            if is_silent || slot.link.as_ref().is_some_and(|link| !link.is_open()) {
-                // Fail pending requests now: some, such as a snapshot transfer, have long timeouts.
-                if let Some(link) = slot.link.take() {
-                    link.abort();
-                }
-                slot.unanswered_since = None;
-            }
+        let (own, fallback) = self.pool.with_slot(node, |slot| {
+            give_up_dead_route(slot, silence_max);
             if slot.link.is_none() && slot.may_connect() {
                 slot.retry_at = Some(Instant::now() + RETRY);
                 self.connect(node, address);
             }
-            if slot.link.is_some() {
-                slot.unanswered_since.get_or_insert_with(Instant::now);
-            }
-            slot.link.clone().map(|link| (link, ANSWER_TIME_MAX))
+            slot.unanswered_since.get_or_insert_with(Instant::now);
+            (slot.link.clone(), slot.fallback)
         });
-        // The shared connection can be dead for long before it is replaced, so its timeout is short. Callers retry.
-        own.or_else(|| Some((shared?, silence_max)))
+        if let Some(link) = own {
+            return Some(Route { link, path: "ledger".to_owned(), time_max: ANSWER_TIME_MAX, fallback: None });
+        }
+        let mut routes = self.fallbacks(node);
+        let Some(at) = fallback.checked_rem(routes.len()) else {
+            self.pool.with_slot(node, |slot| next_fallback(slot, fallback));
+            return None;
+        };
+        let (link, path) = routes.swap_remove(at);
+        // A timeout gets a connection replaced, which the roster's may need. On a detour it would say nothing about the third member.
+        let time_max =
+            if path.starts_with(LEDGER_TO) { ANSWER_TIME_MAX } else { self.timing().commit + SILENCE_MARGIN };
+        Some(Route { link, path, time_max, fallback: Some(fallback) })
+    }
+
+    /// The routes without the pool's connection: the roster's connection first, and then the detours.
+    fn fallbacks(&self, node: NodeId) -> Vec<(Link, String)> {
+        let (direct, others): (Vec<_>, Vec<_>) =
+            self.context.roster.links().into_iter().partition(|(other, _)| *other == node);
+        let passes_on = |link: &Link| link.version() >= PASSES_ON && !planted::has(Bug::NoDetour);
+        let detours = others.into_iter().filter(|(_, link)| passes_on(link));
+        let direct = direct.into_iter().map(|(_, link)| (link, "ledger".to_owned()));
+        direct.chain(detours.map(|(_, link)| (link, format!("{LEDGER_TO}{node}")))).collect()
     }
 
     fn connect(&self, node: NodeId, address: String) {
@@ -87,22 +120,61 @@ impl LedgerLinks {
         if *self.context.cut.borrow() || self.context.is_out_of_ledger() {
             return Err(Unanswered::NotHeard);
         }
-        let (link, time_max) = self.link(node).ok_or(Unanswered::NotHeard)?;
-        match link.ask_for("ledger", encode_question(&question), time_max, decode_answer).await {
-            Ok(answer) => {
-                self.pool.with_slot(node, |slot| slot.unanswered_since = None);
-                Ok(answer)
-            }
-            Err(error) => {
-                tracing::debug!(peer = %node, %error, "a member did not answer a request about the ledger");
-                Err(match error {
-                    // The peer has no ledger, so the request had no effect.
-                    LinkError::Status(StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_FOUND) => Unanswered::NotHeard,
-                    _ => Unanswered::Unknown,
-                })
-            }
-        }
+        let Route { link, path, time_max, fallback } = self.route(node).ok_or(Unanswered::NotHeard)?;
+        let answer = link.ask_for(&path, encode_question(&question), time_max, decode_answer).await;
+        self.pool.with_slot(node, |slot| match (&answer, fallback) {
+            (Ok(_), _) => slot.unanswered_since = None,
+            (Err(_), Some(failed)) => next_fallback(slot, failed),
+            (Err(_), None) => {}
+        });
+        answer.map_err(|error| {
+            tracing::debug!(peer = %node, %error, path, "a member did not answer a request about the ledger");
+            if had_no_effect(&error) { Unanswered::NotHeard } else { Unanswered::Unknown }
+        })
     }
+}
+
+/// Leaves the route in use if it is closed or silent.
+fn give_up_dead_route(slot: &mut Slot, silence_max: Duration) {
+    let is_silent = slot.unanswered_since.is_some_and(|since| since.elapsed() > silence_max);
+    match slot.link.take_if(|link| is_silent || !link.is_open()) {
+        Some(link) => {
+            // Fail pending requests now: some, such as a snapshot transfer, have long timeouts.
+            link.abort();
+            // The roster's connection takes the same way through the network, so a detour comes first.
+            slot.fallback = usize::from(is_silent);
+            slot.retry_at = is_silent.then(|| Instant::now() + DETOUR_KEPT_FOR).or(slot.retry_at);
+            slot.unanswered_since = None;
+        }
+        None if is_silent => next_fallback(slot, slot.fallback),
+        None => {}
+    }
+}
+
+/// Moves on from a route that has failed, unless another request has done so.
+fn next_fallback(slot: &mut Slot, failed: usize) {
+    if slot.link.is_none() && slot.fallback == failed {
+        slot.fallback += 1;
+        slot.unanswered_since = None;
+        slot.retry_at = slot.retry_at.filter(|at| *at <= Instant::now() + RETRY);
+    }
+}
+
+/// Whether the peer has no ledger, or the third member has no connection to it.
+const fn had_no_effect(error: &LinkError) -> bool {
+    matches!(error, LinkError::Status(StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_FOUND))
+}
+
+/// The third member's part of a detour. Status 503 tells the asker that the request had no effect.
+pub(crate) async fn pass_on(
+    context: &Context,
+    (asker, target): (NodeId, NodeId),
+    frame: Vec<u8>,
+) -> Result<Vec<u8>, StatusCode> {
+    let link = context.roster.link(target).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let answer = link.ask(&format!("{LEDGER_FROM}{asker}"), frame, ANSWER_TIME_MAX).await;
+    answer
+        .map_err(|error| if had_no_effect(&error) { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::BAD_GATEWAY })
 }
 
 impl Peers for LedgerLinks {
@@ -137,10 +209,19 @@ impl Peers for LedgerLinks {
     }
 
     fn may_lead(&self) -> bool {
-        !matches!(self.context.projections.fence(), Some(Fence::Clock | Fence::Ahead | Fence::Uncompared))
+        !matches!(self.context.projections.fence(), Some(Fence::Clock | Fence::Uncompared))
     }
 
     fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
         Box::pin(self.ask_on(node, question))
+    }
+
+    fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(async move {
+            let own = self.pool.with_slot(node, |slot| slot.link.clone());
+            if let Some(link) = own.filter(|link| link.version() >= PASSES_ON) {
+                drop(link.ask("echo", vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
+            }
+        })
     }
 }

@@ -27,6 +27,8 @@ pub(crate) struct Slot {
     pub(crate) unanswered_since: Option<Instant>,
     /// The end of the back-off before the next attempt to connect.
     pub(crate) retry_at: Option<Instant>,
+    /// Which other route the ledger takes without `link`. It counts up whenever one fails.
+    pub(crate) fallback: usize,
 }
 
 impl Slot {

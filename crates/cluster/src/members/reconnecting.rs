@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
+use plimsoll_wire::peer::TELLS_TIME;
 use plimsoll_wire::peer::v1::{Hello, HelloRefusal, Wanted};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::{Context, is_set};
 use crate::members::admission;
+use crate::members::clock_readings::keep_sampling;
 use crate::members::duplicate_nodes::superseded;
 use crate::members::reverse_links::offer_tunnels;
 use crate::net::link::{Link, LinkError, RefusedByPeer};
@@ -176,12 +178,14 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
                     biased;
                     error = use_link(&context, &link, node) => error,
                     never = offer_tunnels(&context, &link, node) => match never {},
+                    never = keep_sampling(&context, &link, node) => match never {},
                     () = until_reachable(&context, &address), if tunnel_reason.is_some() => LinkError::Reached,
                 };
                 link.abort();
                 context.roster.update_and_notify(node, |peer| {
                     peer.link = None;
                     peer.heartbeat = None;
+                    peer.time = None;
                     peer.tunnel_reason = None;
                 });
                 if made.elapsed() >= STABLE_AFTER {
@@ -204,7 +208,8 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
 async fn until_reachable(context: &Context, address: &str) {
     loop {
         sleep(REACH_INTERVAL).await;
-        if let Ok(Ok(_stream)) = timeout(CONNECT_TIMEOUT, context.dialer.connector.connect(address)).await {
+        if let Ok(Ok(_stream)) = plimsoll_dial::within(CONNECT_TIMEOUT, context.dialer.connector.connect(address)).await
+        {
             return;
         }
     }
@@ -217,11 +222,11 @@ async fn until_healed(context: &Context) {
     drop(cut.wait_for(|is_cut| !is_cut).await);
 }
 
-/// The filter for a peer's feed, or `None` to not follow it. A node with a wrong clock follows all peers: only feeds measure
-/// offsets, and it needs several to lift its fence.
-fn wanted_of(context: &Context, node: NodeId) -> Option<Wanted> {
-    let planned = context.roster.plan().remove(&node);
-    planned.or_else(|| (context.projections.fence() == Some(Fence::Clock)).then_some(Wanted::Own))
+/// The filter for a peer's feed, or `None` to not follow it. Only its feed tells the time of an earlier release, so a node with a wrong
+/// clock follows all of those: it needs most members to lift its fence.
+fn wanted_of(context: &Context, link: &Link, node: NodeId) -> Option<Wanted> {
+    let needs_time = || link.version() < TELLS_TIME && context.projections.fence() == Some(Fence::Clock);
+    context.roster.plan().remove(&node).or_else(|| needs_time().then_some(Wanted::Own))
 }
 
 /// Follows a peer's feed, anew whenever the plan changes, until the connection fails.
@@ -232,7 +237,7 @@ async fn use_link(context: &Context, link: &Link, node: NodeId) -> LinkError {
     let mut endings = 0;
     loop {
         let began = Instant::now();
-        let wanted = wanted_of(context, node);
+        let wanted = wanted_of(context, link, node);
         let following = async {
             match &wanted {
                 Some(wanted) => follow(context, link, node, wanted.clone()).await,
@@ -246,7 +251,7 @@ async fn use_link(context: &Context, link: &Link, node: NodeId) -> LinkError {
         };
         let replanned = async {
             while changed.changed().await.is_ok() {
-                if wanted_of(context, node) != wanted {
+                if wanted_of(context, link, node) != wanted {
                     return;
                 }
             }

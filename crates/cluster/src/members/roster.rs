@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use plimsoll_domain::checked_clock::Reading;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
@@ -50,6 +51,14 @@ pub(crate) struct Heartbeat {
     pub(crate) ready: bool,
 }
 
+/// A reading of a peer's clocks, with its time against this node's steady clock.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sample {
+    pub(crate) reading: Reading,
+    /// How far this node's wall clock was ahead of its steady clock then.
+    pub(crate) wall_ahead: Skew,
+}
+
 /// A member. The comment of each field names the module that writes it.
 #[derive(Debug)]
 pub(crate) struct Peer {
@@ -72,8 +81,10 @@ pub(crate) struct Peer {
     pub(crate) tunnel_reason: Option<String>,
     /// Set by `feed_in`, and cleared with the connection.
     pub(crate) heartbeat: Option<Heartbeat>,
-    /// Samples of its wall clock against this node's steady clock (`feed_in`).
+    /// Samples of its time against this node's steady clock (`feed_in`).
     pub(crate) clock: ClockFilter,
+    /// Its latest answer to the question `time` (`clock_readings`), cleared with the connection.
+    pub(crate) time: Option<Sample>,
     /// All facts that it had stamped by then are here. Never goes back (`feed_in`).
     as_of: Option<Moment>,
     /// All facts that it has stamped up to this time are here, and it stamps no more as early (`feed_in`).
@@ -110,6 +121,7 @@ impl Peer {
             tunnel_reason: None,
             heartbeat: None,
             clock: ClockFilter::default(),
+            time: None,
             as_of: None,
             promised: None,
             fetched: Watermark::default(),

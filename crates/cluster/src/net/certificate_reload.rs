@@ -32,7 +32,7 @@ pub(crate) async fn watch(context: Arc<Context>) {
                 trouble = Some(text);
             }
         }
-        let worst = worst(&tls, context.clock.wall());
+        let worst = worst(&tls, context.clock.time());
         if worst.as_ref().map(|(severity, ..)| *severity) != logged {
             if let Some((severity, file, days)) = &worst {
                 tracing::warn!(

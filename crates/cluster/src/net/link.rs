@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use http::{Method, Request, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use http_body_util::channel::{Channel, Sender};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
@@ -206,7 +206,7 @@ impl Link {
         time_max: Duration,
         greeting: impl FnOnce() -> Greeting,
     ) -> Result<(Self, Hello), LinkError> {
-        let connecting = timeout(time_max, dialer.connector.connect(address)).await;
+        let connecting = plimsoll_dial::within(time_max, dialer.connector.connect(address)).await;
         let stream = connecting.map_err(|_| LinkError::ConnectTimeout(time_max))?.map_err(LinkError::Connect)?;
         let handshakes = async {
             let stream = dialer.security.connect(host_of(address), stream).await.map_err(LinkError::Connect)?;
@@ -376,13 +376,18 @@ impl Link {
     /// Opens a tunnel on which the peer is the client: see `members::reverse_links`.
     pub(crate) async fn open_tunnel(&self) -> Result<Box<dyn Stream>, LinkError> {
         let request = Request::builder().method(Method::CONNECT).uri("peer:0").body(whole(Vec::new()));
-        let mut requests = self.requests.clone();
-        requests.ready().await?;
-        let answer = requests.send_request(request.expect("the address is known")).await?;
+        let answer = self.exchange(request.expect("the address is known")).await?;
         match answer.status() {
             StatusCode::OK => Ok(Box::new(TokioIo::new(hyper::upgrade::on(answer).await?))),
             status => Err(LinkError::Status(status)),
         }
+    }
+
+    /// Sends a request as it is, and returns the response whatever its status.
+    pub(crate) async fn exchange(&self, request: Request<Body>) -> Result<Response<Incoming>, LinkError> {
+        let mut requests = self.requests.clone();
+        requests.ready().await?;
+        Ok(requests.send_request(request).await?)
     }
 
     async fn send(&self, path: &str, body: Body) -> Result<Incoming, LinkError> {
@@ -397,9 +402,7 @@ impl Link {
         }
         let request = request.body(body);
         let request = request.expect("the paths are known, and of letters, and so are the headers");
-        let mut requests = self.requests.clone();
-        requests.ready().await?;
-        let answer = requests.send_request(request).await?;
+        let answer = self.exchange(request).await?;
         if let (Some(claim), Some(decided)) = (claim, cluster_id::claim_in(answer.headers())) {
             if path != "hello" {
                 self.identity.merge(decided);

@@ -2,13 +2,14 @@
 //!
 //! [`reconcile`] has the algorithm; this module decides when to run it, with one peer at a time. Heartbeats carry the fingerprint
 //! of all facts, so equal replicas need no extra messages. A run starts when two replicas differ although their feeds are idle, and
-//! at intervals if writes keep the feeds busy.
+//! at intervals if writes keep the feeds busy. It is also how facts go around a link that is down: no feed passes them on between regions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
+use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::projection::reconcile::{self, Answer, Question, Range, Reconciliation};
 use plimsoll_store::error::{ReadError, WriteError};
@@ -18,6 +19,7 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
+use crate::members::roster::{Liveness, Peer};
 use crate::net::link::{Link, LinkError};
 use crate::projection::earlier_releases::FactForm;
 
@@ -25,6 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The interval of runs while the feeds are busy.
 const BUSY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A member that is alive counts as unreachable after this many missed heartbeats, some time before its connection ends.
+const SILENT_HEARTBEATS: u32 = 2;
 
 /// While a node catches up, most missing facts are on their way, and a run would be expensive. It starts only if nothing has
 /// changed for this many heartbeats, as when a refused fact blocks a feed, or after the long interval.
@@ -152,6 +157,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         sleep(POLL_INTERVAL).await;
         let Ok(own) = context.projections.fingerprint() else { continue };
         let differing = differing(&context, own);
+        let needs_detour = needs_detour(&context);
         let since = |peer: &Differing| {
             before
                 .get(&peer.node)
@@ -161,12 +167,12 @@ pub(crate) async fn run(context: Arc<Context>) {
         let is_due = |peer: &&Differing| {
             let may_retry = backoffs.get(&peer.node).is_none_or(|(asked, backoff)| asked.elapsed() >= *backoff);
             let unchanged = since(peer).map(|since| since.elapsed());
-            let is_idle = if peer.is_catching_up {
+            let is_urgent = if peer.is_catching_up {
                 unchanged.is_some_and(|time| time >= STUCK_HEARTBEATS * context.options.pulse)
             } else {
-                peer.is_idle && unchanged.is_some()
+                needs_detour || (peer.is_idle && unchanged.is_some())
             };
-            may_retry && (is_idle || asked.elapsed() >= interval(peer.is_catching_up))
+            may_retry && (is_urgent || asked.elapsed() >= interval(peer.is_catching_up))
         };
         // Round robin, so that no peer is starved.
         let chosen = differing.iter().filter(|peer| Some(peer.node) > latest).find(is_due);
@@ -185,7 +191,8 @@ pub(crate) async fn run(context: Arc<Context>) {
             }
             backoffs.insert(peer.node, (Instant::now(), backoff));
         }
-        if unfollowed_asked.elapsed() >= interval(!context.lifecycle.is_ready()) {
+        let is_ready = context.lifecycle.is_ready();
+        if unfollowed_asked.elapsed() >= if needs_detour && is_ready { BACKOFF_MIN } else { interval(!is_ready) } {
             unfollowed_asked = Instant::now();
             compare_unfollowed(&context, own).await;
         }
@@ -194,6 +201,15 @@ pub(crate) async fn run(context: Arc<Context>) {
             .map(|peer| (peer.node, (peer.fingerprints, since(peer).unwrap_or_else(Instant::now))))
             .collect();
     }
+}
+
+/// Whether this node does not hear a member that others hear: the failure detector also probes through them.
+fn needs_detour(context: &Context) -> bool {
+    let (now, silence_max) = (context.clock.time(), context.options.pulse * SILENT_HEARTBEATS);
+    let is_silent = |peer: &Peer| peer.last_seen.is_some_and(|seen| now.since(seen) > silence_max);
+    let is_unheard = |peer: &Peer| peer.link.is_none() || (peer.heartbeat.is_some() && is_silent(peer));
+    let is_alive = |peer: &&Peer| !peer.entry.gone && peer.liveness != Liveness::Down;
+    context.roster.view(|peers| peers.values().filter(is_alive).any(is_unheard)) && !planted::has(Bug::NoDetour)
 }
 
 fn differing(context: &Context, own: Fingerprint) -> Vec<Differing> {

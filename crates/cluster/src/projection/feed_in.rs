@@ -188,7 +188,7 @@ impl<'a> Follower<'a> {
     async fn on_frame(&mut self, frame: Result<Option<Vec<u8>>, LinkError>) -> Result<(), FeedEnd> {
         let frame = frame?.ok_or(LinkError::Ended)?;
         self.context.counters.bytes_received.add(frame.len());
-        self.context.roster.set_last_seen(self.peer, self.context.clock.wall());
+        self.context.roster.set_last_seen(self.peer, self.context.clock.time());
         match decode_downstream(&mut self.recent, &frame).map_err(LinkError::from)? {
             Downstream::Page(page) => self.on_page(&page),
             Downstream::Pulse(pulse) => self.on_heartbeat(&pulse).await,

@@ -86,7 +86,7 @@ async fn read_acks(
 ) -> Result<(), LinkError> {
     while let Some(frame) = reader.next().await? {
         let upstream = decode_upstream(&frame)?;
-        let received = context.clock.wall();
+        let received = context.clock.time();
         *lock(echo) = Some(Echo { sent: upstream.clock, received: received.get() });
         context.roster.set_last_seen(follower, received);
         // A peer cannot acknowledge more than exists.
@@ -148,14 +148,14 @@ impl<'a> FeedSender<'a> {
         let mut at = self.begin().await?;
         let mut interval = HEARTBEAT_FIRST.min(self.context.options.pulse);
         let mut due = Instant::now();
-        let wall_ahead = self.context.clock.now().wall_ahead;
+        let followed = self.context.clock.followed();
         loop {
-            // The wall clock was set. A slow follower would apply the old offset to new readings, and report its data as fresher
+            // This node's time was set. A slow follower would apply the old offset to new readings, and report its data as fresher
             // than it is. End the feed, so that it measures again.
-            if (self.context.clock.now().wall_ahead - wall_ahead).abs() > self.context.options.drift_max / 2 {
+            if self.context.clock.followed() != followed {
                 return Ok(());
             }
-            let clock = self.context.clock.wall();
+            let clock = self.context.clock.time();
             let durable = progress.borrow_and_update().durable;
             if self.wanted == Wanted::Own && !self.context.projections.may_have_own_after(at.sequence) {
                 at.sequence = at.sequence.max(durable);
@@ -203,7 +203,7 @@ impl<'a> FeedSender<'a> {
 
     /// Sends the next page, unless the filter leaves it empty. Returns the position after it.
     async fn send_page(&mut self, at: Position) -> Result<Position, LinkError> {
-        let clock = self.context.clock.wall();
+        let clock = self.context.clock.time();
         let durable = self.context.projections.position().sequence;
         let (wanted, node) = (&self.wanted, at.node);
         let is_wanted = |first: Timestamp, last: Timestamp| is_wanted(wanted, node, [first, last]);
@@ -268,13 +268,13 @@ impl<'a> FeedSender<'a> {
             });
             self.relayed = Some((self.context.projections.position().sequence, snapshot));
         }
-        // The follower knows the offset of the wall clock. Read it first, so that the result errs on the old side.
-        let (wall, now) = (self.context.clock.wall(), self.context.clock.now());
+        // The follower knows the offset of this node's time. Read it first, so that the result errs on the old side.
+        let (time, now) = (self.context.clock.time(), self.context.clock.now());
         let relayed = |progress: RemoteProgress| Relayed {
             node: progress.node,
             incarnation: progress.watermark.incarnation,
             sequence: progress.watermark.sequence,
-            clock: wall.get().saturating_sub(u64::try_from(now.since(progress.as_of).as_nanos()).unwrap_or(u64::MAX)),
+            clock: time.get().saturating_sub(u64::try_from(now.since(progress.as_of).as_nanos()).unwrap_or(u64::MAX)),
         };
         due.unwrap_or_default().into_iter().map(relayed).collect()
     }

@@ -197,17 +197,18 @@ async fn a_fact_from_the_future_is_reported_in_the_status_of_its_member() {
 
 /// Whatever the others stamp lies in its future then, and none of it is taken over.
 #[tokio::test(start_paused = true)]
-async fn a_clock_set_back_is_detected_under_continuous_writes() {
+async fn a_clock_that_is_behind_is_detected_under_continuous_writes_of_an_earlier_release() {
     let net = Net::default();
-    let members = net.start_all(&["eu", "us", "ap"]).await;
-    met(&members).await;
+    let versions = Versions { newest: 13, ..SPOKEN };
+    let mut members = vec![net.start(Spec { versions, ..Spec::new(1, "eu") }).await];
+    members.push(net.start(Spec { versions, ..Spec::new(2, "us") }).await);
+    members[0].post("a", "a").await;
+    members[1].post("b", "b").await;
+    members.push(net.start(Spec { ahead_ms: -30_000, ..Spec::new(3, "ap") }).await);
     let posting = async {
         for turn in 0_u32.. {
             members[0].post("a", &format!("a-{turn}")).await;
             members[1].post("b", &format!("b-{turn}")).await;
-            if turn == 50 {
-                members[2].ahead(-30_000);
-            }
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };

@@ -45,7 +45,7 @@ async fn a_member_that_has_a_transition_without_its_callback_is_no_copy_of_the_c
         async || members[0].cluster.replicated_facts(&[key_of("t-1")], 2, Duration::from_millis(300)).await.unwrap();
     assert_eq!(copies().await, [2]);
     // The other refuses the callback for now, as its stamp is from the future.
-    members[0].ahead(20_000);
+    members[0].set_time_ahead(20_000);
     members[0].try_post_with("spec", "t-1", produced(Some(7))).await.unwrap();
     assert_eq!(copies().await, [1]);
     for member in members {

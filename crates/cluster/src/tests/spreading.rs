@@ -133,7 +133,7 @@ async fn an_unknown_ref_is_fetched_from_peers_and_silent_peers_are_named() {
     })
     .await;
     // It stays where it is posted: what is from too far ahead waits at its origin.
-    members[0].ahead(10_000);
+    members[0].set_time_ahead(10_000);
     let pending = RefDraft { resolution: None, ..resolved("k") };
     members[0].try_post_with("a", "t", vec![pending]).await.unwrap();
     let artifact = ArtifactId::parse("a").unwrap();
@@ -146,8 +146,7 @@ async fn an_unknown_ref_is_fetched_from_peers_and_silent_peers_are_named() {
     assert_eq!((asked.silent, members[1].cluster.counts().refs_repaired.get()), (vec![], 0));
     let asked = members[1].cluster.ask_refs(&tenant(), &artifact, [key("k")]).await.unwrap();
     assert_eq!((asked.silent, members[1].cluster.counts().refs_repaired.get()), (vec![], 1));
-    members[0].ahead(0);
-    members[1].ahead(10_000);
+    members[1].set_time_ahead(10_000);
     members[1].cluster.ask_refs(&tenant(), &artifact, [key("k")]).await.unwrap();
     members[1].try_post_with("a", "t-2", vec![resolved("k")]).await.unwrap();
     members[0].cluster.set_cut(true);

@@ -97,7 +97,7 @@ async fn get_backup_point(app: App, _: BackupReader, _: NoQuery) -> Result<Respo
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(5)));
     }
     let consensus = ledger_of(&app)?;
-    let time = (app.wall_clock)();
+    let time = app.clock.time();
     // A new member is ready for statuses a moment before it has joined the ledger.
     let Some(ledger) = consensus.id() else {
         let detail = "this node has no ledger yet, so a backup of it would have only statuses";
@@ -292,7 +292,7 @@ async fn post_backup_completed(
     let room = app.requests.body_memory.of_tenant(&app.access.authenticate(&head.headers)?.tenant);
     let BackupCompleted { time } = from_json(&read_whole(room, &head.headers, body).await?)?;
     let time = UnixNanos::from_rfc3339(&time).ok_or_else(|| invalid("time", "must be the time of a point"))?;
-    last_backup::write(&app.projections, time.min((app.wall_clock)())).await?;
+    last_backup::write(&app.projections, time.min(app.clock.time())).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

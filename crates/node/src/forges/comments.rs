@@ -71,7 +71,7 @@ impl Comments {
     pub(crate) fn new(app: &App, tenant: &TenantId, options: ForgeOptions, dialer: Dialer) -> Self {
         let api = Api::new(options.forge, options.api.clone(), dialer);
         let client =
-            RateLimitedClient::new(api, tenant.clone(), Arc::clone(&app.wall_clock), Arc::clone(&app.metrics.github));
+            RateLimitedClient::new(api, tenant.clone(), app.clock.as_wall_clock(), Arc::clone(&app.metrics.github));
         Self { options, client, cache: PageCache::default(), next_write_at: Instant::now() }
     }
 

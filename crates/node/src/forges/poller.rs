@@ -74,11 +74,11 @@ pub(crate) fn pollers(app: &App, ledger: &Consensus, dialer: impl Fn() -> Dialer
         let api = Api::new(*forge, api.clone(), dialer());
         pollers.push(Poller {
             ledger: ledger.clone(),
-            clock: Arc::clone(&app.wall_clock),
+            clock: app.clock.as_wall_clock(),
             client: RateLimitedClient::new(
                 api,
                 tenant.clone(),
-                Arc::clone(&app.wall_clock),
+                app.clock.as_wall_clock(),
                 Arc::clone(&app.metrics.github),
             ),
             token_file: token_file.clone(),

@@ -146,7 +146,7 @@ impl<'a> Webhook<'a> {
     /// Answers an authentic delivery, and notes how it went.
     pub(super) fn answer(&self, outcome: Result<(), ApiError>) -> Result<StatusCode, ApiError> {
         match &outcome {
-            Ok(()) => self.health.delivered((self.app.wall_clock)()),
+            Ok(()) => self.health.delivered(self.app.clock.time()),
             // The detail may quote the body, so only the sender gets it.
             Err(error) => self.health.failed(format!("a delivery was answered with {}", error.kind().name())),
         }

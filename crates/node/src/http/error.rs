@@ -91,8 +91,11 @@ impl From<WriteError> for ApiError {
         let detail = error.to_string();
         match error {
             WriteError::Refused(refusal) => refusal.into(),
-            WriteError::AheadOfClock { field, drift, .. } if drift.ahead <= AHEAD_RETRIED_MAX => {
-                let wait = Duration::from_secs((drift.ahead - drift.drift_max).as_secs() + 1);
+            WriteError::AheadOfClock { field, drift, clock_lag, .. }
+                if drift.ahead <= AHEAD_RETRIED_MAX + clock_lag =>
+            {
+                let beyond = (drift.ahead - drift.drift_max).saturating_sub(clock_lag);
+                let wait = Duration::from_secs(beyond.as_secs() + 1);
                 Self::new(Kind::AheadOfClock, detail).in_field(field).retry_after(wait)
             }
             WriteError::AheadOfClock { field, .. } => Self::new(Kind::InvalidField, detail).in_field(field),
@@ -201,10 +204,16 @@ mod tests {
 
     #[test]
     fn a_time_up_to_a_minute_ahead_is_to_be_retried_and_a_later_one_is_invalid() {
-        for (millis, kind) in [(501, Kind::AheadOfClock), (60_000, Kind::AheadOfClock), (60_001, Kind::InvalidField)] {
+        let (retried, invalid) = (Kind::AheadOfClock, Kind::InvalidField);
+        // The last is a node that has slept for an hour, and has not followed its wall clock yet.
+        for (millis, lag_s, kind) in
+            [(501, 0, retried), (60_000, 0, retried), (60_001, 0, invalid), (3_600_000, 3_600, retried)]
+        {
+            let clock_lag = Duration::from_secs(lag_s);
             let drift = DriftExceeded { ahead: Duration::from_millis(millis), drift_max: Duration::from_millis(500) };
             let (field, now) = ("committed_version", UnixNanos::default());
-            let error = ApiError::from(WriteError::AheadOfClock { field, time: now.after(drift.ahead), now, drift });
+            let error =
+                ApiError::from(WriteError::AheadOfClock { field, time: now.after(drift.ahead), now, drift, clock_lag });
             assert!(error.problem.detail.starts_with("committed_version is "), "{:?}", error.problem);
             assert_eq!((error.kind(), error.problem.field.as_deref()), (kind, Some(field)));
         }

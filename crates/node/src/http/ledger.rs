@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epochs, Sequence, Version, epochs};
-use plimsoll_store::ledger::LedgerError;
+use plimsoll_store::ledger::{LedgerDisk, LedgerError};
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
 use utoipa::IntoParams;
@@ -45,6 +45,11 @@ pub(crate) fn ledger_of(app: &App) -> Result<&Consensus, ApiError> {
 /// The problem for a request that cannot be answered while the disk of the ledger hangs. It leaves open whether anything was stored.
 pub(crate) fn disk_hangs() -> ApiError {
     ApiError::new(Kind::StorageFailed, "the disk of the ledger hangs on this node").retry_after(STORE_RETRY)
+}
+
+fn disk_is_full() -> ApiError {
+    let detail = "the disk of this node is full, so it cannot follow the ledger: ask another node";
+    ApiError::new(Kind::NoMajority, detail).retry_after(STORE_RETRY)
 }
 
 /// Waits for work that has no deadline of its own, unless the disk of the ledger hangs.
@@ -97,6 +102,7 @@ impl Reading {
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
         let has_caught_up = match ledger.prepare_read(wants_latest).await {
             Err(SubmitError::NoMajority) if ledger.disk_hangs() => return Err(disk_hangs()),
+            Err(SubmitError::NoMajority) if !LedgerDisk::has_room_on(&app.free_bytes) => return Err(disk_is_full()),
             prepared => prepared?,
         };
         Ok(Self::of(ledger, caller, if has_caught_up { HeaderValue::from_static("0") } else { age_of(ledger) }))

@@ -21,9 +21,11 @@ use std::time::Duration;
 use axum::Router;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
+use plimsoll_cluster::members::handing_on::HandedOn;
 use plimsoll_wire::problem::Kind;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tower::Service;
 use tower_http::cors::CorsLayer;
@@ -35,7 +37,7 @@ use super::freshness::Age;
 use super::idle_connections::Activity;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
-use super::{cors, probes, unread_body};
+use super::{cors, handing_on, probes, unread_body};
 use crate::app::App;
 use crate::metrics::RequestMetrics;
 
@@ -105,6 +107,8 @@ pub(crate) struct Shortcuts {
     pub(crate) resolve_alias: fn(&Uri) -> Result<Option<Uri>, ApiError>,
     /// Answers a `GET` from memory; `None` leaves it to the router.
     pub(crate) cached_read: fn(&App, &Uri, &HeaderMap) -> Option<Response>,
+    /// Whether a request with this method and path changes the ledger, and needs nothing else of this node.
+    pub(crate) writes_to_ledger: fn(&Method, &str) -> bool,
 }
 
 /// The whole API of a node: its routes, and the middleware. Cheap to clone.
@@ -159,7 +163,7 @@ impl Api {
         } else {
             let client = Client::of(&request, &self.connection);
             request.extensions_mut().insert(Arc::clone(&self.connection));
-            Answer::OfTheRouter(self.router.clone().call(request).instrument(context.span()), client)
+            Answer::OfTheRouter(self.route(request, &context.id).instrument(context.span()), client)
         };
         async move {
             let answered = match answer {
@@ -167,7 +171,7 @@ impl Api {
                 Answer::Ready(ready) => ready.map(Ok),
                 Answer::OfTheRouter(answer, client) => {
                     let answered = AssertUnwindSafe(answer).catch_unwind().await;
-                    answered.map(|Ok(response)| client.count(&context.observer.app, response))
+                    answered.map(|response| client.count(&context.observer.app, response?))
                 }
             };
             let response = match answered {
@@ -179,6 +183,45 @@ impl Api {
             leftover.drain().await;
             Ok(response)
         }
+    }
+
+    /// Gives a request to the router, or to another member if this node's disk is too full for it.
+    fn route<B>(
+        &self,
+        mut request: Request<B>,
+        id: &HeaderValue,
+    ) -> impl Future<Output = Result<Response, ApiError>> + use<B>
+    where
+        B: http_body::Body<Data = Bytes> + Send + 'static,
+        B::Error: Into<axum::BoxError>,
+    {
+        let app = &self.observer.app;
+        if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && handing_on::is_needed(app) {
+            request.headers_mut().insert(REQUEST_ID, id.clone());
+            handing_on::hand_on(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
+        } else {
+            self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future()
+        }
+    }
+
+    /// Answers the requests that other members hand on, until they stop. A node whose own disk is full declines them.
+    pub(crate) async fn serve_handed_on(self, mut requests: mpsc::Receiver<HandedOn>) {
+        let answer = async |HandedOn { request, mut reply }: HandedOn| {
+            if handing_on::is_needed(&self.observer.app) || self.observer.app.ledger.is_none() {
+                return drop(reply.send(None));
+            }
+            let answering = async {
+                let Ok(response) = self.on(Arc::default()).call(request.map(axum::body::Body::from)).await;
+                let (head, body) = response.into_parts();
+                http::Response::from_parts(head, axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default())
+            };
+            tokio::select! {
+                biased;
+                response = answering => drop(reply.send(Some(response))),
+                () = reply.closed() => {}
+            }
+        };
+        stream::poll_fn(|task| requests.poll_recv(task)).for_each_concurrent(None, answer).await;
     }
 
     /// Rejects a request beyond `connections_max`. Its body is drained if `is_patient`.

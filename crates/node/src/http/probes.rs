@@ -14,6 +14,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::{ApiError, kind_of};
+use super::handing_on;
 use super::response::json;
 use crate::app::App;
 
@@ -108,16 +109,18 @@ pub(crate) fn unready(app: &App) -> Option<Kind> {
             Fence::Uncompared | Fence::Identity | Fence::NoMember => Kind::NotReady,
         })
     };
-    let full = || {
-        let reserve_bytes = app.reserve_bytes.saturating_add(app.projections.room_needed());
-        (app.free_bytes)().is_some_and(|free| free < reserve_bytes).then_some(Kind::DiskFull)
-    };
+    let full = || is_disk_full(app).then_some(Kind::DiskFull);
     let unheard = || {
         let is_heard = |cluster: &Cluster| cluster.unacknowledged_for().is_none() && !cluster.is_refused_by_seeds();
         let is_unheard = app.lacks_peer_port || !app.cluster.as_ref().is_none_or(is_heard);
         is_unheard.then_some(Kind::UnderReplicated)
     };
     decisive([failed(), stopping(), joining(), fenced(), full(), unheard()].into_iter().flatten())
+}
+
+fn is_disk_full(app: &App) -> bool {
+    let reserve_bytes = app.reserve_bytes.saturating_add(app.projections.room_needed());
+    (app.free_bytes)().is_some_and(|free| free < reserve_bytes)
 }
 
 /// Why this node has no part in the ledger any more, if it had one.
@@ -131,7 +134,7 @@ fn ledger_trouble(app: &App) -> Option<String> {
     is_out.then(|| format!("the ledger is {state}"))
 }
 
-/// What is wrong between this node and the other members, if anything is.
+/// What is wrong between this node and the other members, or with its clock or its disk, if anything is.
 pub(crate) fn trouble(app: &App) -> Option<String> {
     if app.lacks_peer_port {
         let detail = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
@@ -141,7 +144,36 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
     let unheard =
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
     let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
-    app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app))
+    let of_cluster = app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app));
+    let troubles = [of_cluster, disk_trouble(app), stamps_ahead(app), clock_trouble(app)];
+    troubles.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
+}
+
+fn disk_trouble(app: &App) -> Option<String> {
+    if handing_on::is_needed(app) {
+        return Some("the disk is full: this node's ledger is stale, and other members take its writes".to_owned());
+    }
+    is_disk_full(app).then(|| "the disk is full".to_owned())
+}
+
+fn stamps_ahead(app: &App) -> Option<String> {
+    app.projections.fence().filter(|fence| *fence == Fence::Ahead)?;
+    let latest = app.projections.latest_time().ok()?;
+    Some(format!("the clock was ahead: posts are refused until {latest}, the time of the latest stamp"))
+}
+
+fn clock_trouble(app: &App) -> Option<String> {
+    let step = app.clock.step()?;
+    let direction = if step.0 > 0 { "forward" } else { "back" };
+    let until = if app.cluster.as_ref().is_some_and(|cluster| cluster.size() > 1) {
+        "the other members confirm the step"
+    } else {
+        "the step has lasted a minute"
+    };
+    let seconds = step.abs().as_secs_f64();
+    Some(format!(
+        "the wall clock was stepped {direction} by {seconds:.1} s: this node keeps the time that it had until {until}"
+    ))
 }
 
 /// Read the metrics of the node, in the text format of Prometheus

@@ -15,11 +15,9 @@ pub(crate) async fn render(app: &App) -> String {
     Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
     let responses = &app.requests.response_memory;
     Metrics::render_response_memory(&mut text, responses.bytes(), responses.evictions());
+    Metrics::render_clock_step(&mut text, app.clock.step());
     Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
-    Metrics::render_backup_age(
-        &mut text,
-        last_backup::read(&app.projections).map(|time| (app.wall_clock)().since(time)),
-    );
+    Metrics::render_backup_age(&mut text, last_backup::read(&app.projections).map(|time| app.clock.time().since(time)));
     app.metrics.render_validation(&mut text, &app.queues).await;
     repositories::metrics::render(&app.repositories, &mut text);
     reports::metrics::render(app, &mut text);

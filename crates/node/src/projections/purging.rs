@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Cluster;
+use plimsoll_domain::clock_history::ClockHistory;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::purge_until;
+use plimsoll_store::error::Fence;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
 use tokio::time::{Instant, sleep};
@@ -21,6 +23,10 @@ const RETRY: Duration = Duration::from_secs(60);
 /// that revives the artifact may still be on its way.
 const LATE_TOMBSTONE_POLLS: u32 = 60;
 
+/// A time counts for a purge once it has been past for this long, or for a tenth of a shorter retention. A machine may boot with a clock that
+/// is a month ahead. The wait begins anew at each start, and the other members purge meanwhile, so it is shorter than that of packages.
+const SURELY_PAST_AFTER: Duration = Duration::from_secs(300);
+
 /// Purges whenever the cut-off advances, and again if a tombstone from before it arrives.
 pub(crate) async fn run(
     projections: Projections,
@@ -30,6 +36,8 @@ pub(crate) async fn run(
 ) {
     let retention = if planted::has(Bug::TombstoneCollectedEarly) { Duration::ZERO } else { retention };
     let poll = (retention / POLLS).clamp(POLL_MIN, POLL_MAX);
+    let delay = SURELY_PAST_AFTER.min(retention / 10);
+    let (begun, mut history) = (Instant::now(), ClockHistory::default());
     let mut purged = None;
     let mut repeat_at = None;
     loop {
@@ -39,8 +47,14 @@ pub(crate) async fn run(
         if repeat_at.take_if(|at| *at <= Instant::now() && cluster.as_ref().is_none_or(has_caught_up)).is_some() {
             purged = None;
         }
-        let until = purge_until(wall_clock(), retention);
-        if purged != Some(until) && cluster.as_ref().is_none_or(Cluster::may_purge) {
+        match projections.fence() {
+            Some(Fence::Clock) => history = ClockHistory::default(),
+            _ => history.record(begun.elapsed(), wall_clock()),
+        }
+        if let Some(until) = history.past_for(delay).map(|past| purge_until(past, retention))
+            && purged != Some(until)
+            && cluster.as_ref().is_none_or(Cluster::may_purge)
+        {
             let before = projections.purged_transitions();
             match projections.purge(until).await {
                 Ok(()) => purged = Some(until),
@@ -104,6 +118,7 @@ mod tests {
             Projections::open(Arc::new(Memory::new()), identity, &Options::unlimited(Arc::clone(&clock))).unwrap();
         tokio::spawn(writer.run_as_tasks(|| async {}));
         tokio::spawn(run(store.clone(), None, clock, Duration::from_secs(86_400)));
+        sleep(SURELY_PAST_AFTER).await;
         for page in [
             vec![transition(1, "retired"), transition(2, "revived")],
             vec![tombstone(3, "retired"), tombstone(4, "revived")],
@@ -115,5 +130,25 @@ mod tests {
         assert_eq!(store.purged_transitions(), 0);
         sleep(Duration::from_secs(60)).await;
         assert_eq!((store.purged_transitions(), store.fingerprint().unwrap().count), (1, 4));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_clock_that_is_a_month_ahead_at_the_start_or_later_purges_nothing() {
+        const DAY: Duration = Duration::from_secs(86_400);
+        let started = Instant::now();
+        let clock: WallClock = Arc::new(move || {
+            let is_ahead = matches!(started.elapsed().as_secs(), 0..120 | 1_000..1_120 | 2_000..);
+            UnixNanos::default().after(DAY + started.elapsed() + if is_ahead { 30 * DAY } else { Duration::ZERO })
+        });
+        let identity = StoredIdentity { node: NodeId::new(1), incarnation: 1 };
+        let (store, writer) =
+            Projections::open(Arc::new(Memory::new()), identity, &Options::unlimited(Arc::clone(&clock))).unwrap();
+        tokio::spawn(writer.run_as_tasks(|| async {}));
+        store.absorb(vec![transition(1, "retired"), tombstone(2, "retired")]).await.unwrap();
+        tokio::spawn(run(store.clone(), None, clock, 7 * DAY));
+        sleep(Duration::from_secs(2_200)).await;
+        assert_eq!(store.purged_transitions(), 0);
+        sleep(SURELY_PAST_AFTER).await;
+        assert_eq!(store.purged_transitions(), 1, "the month has really passed");
     }
 }

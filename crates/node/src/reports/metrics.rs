@@ -7,8 +7,7 @@ use crate::app::App;
 use crate::metrics::text_format::{counter, escaped, gauge};
 
 pub(crate) fn render(app: &App, text: &mut String) {
-    let age_of =
-        |time: &Option<String>| Some((app.wall_clock)().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
+    let age_of = |time: &Option<String>| Some(app.clock.time().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
     let backlog = app.backlog.status().unwrap_or_default();
     gauge(text, "plimsoll_backlog_reports", "Reports that wait on this node's disk for a quorum.")
         .value(backlog.reports);

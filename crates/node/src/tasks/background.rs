@@ -114,7 +114,7 @@ pub(crate) fn start_forges(
     for (tenant, token) in &options.tokens {
         let api = Api::github(options.api.clone(), token, dialer());
         let client =
-            RateLimitedClient::new(api, tenant.clone(), Arc::clone(&app.wall_clock), Arc::clone(&app.metrics.github));
+            RateLimitedClient::new(api, tenant.clone(), app.clock.as_wall_clock(), Arc::clone(&app.metrics.github));
         let records = LocalLedger { ledger: ledger.clone(), node };
         let poller = Poller::new(client, records, options.poll, options.repositories_of(tenant));
         let of_queues = app.queues.of(tenant).filter_map(|queue| queue.settings.repository.as_deref());

@@ -4,11 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::thread;
 
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTasks};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
-use plimsoll_store::options::{FreeBytes, WallClock};
+use plimsoll_store::options::FreeBytes;
 use plimsoll_wire::peer::HAS_LEDGER;
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -48,7 +49,7 @@ pub(crate) enum Peers<'a> {
         /// Whether its data belongs to a cluster although it runs alone: then it forms no ledger.
         lacks_peer_port: bool,
         /// Stamps events.
-        wall_clock: WallClock,
+        clock: NodeClock,
     },
 }
 
@@ -61,8 +62,8 @@ impl Peers<'_> {
         }
     }
 
-    pub(crate) fn alone(node: NodeId, region: &Region, wall_clock: &WallClock, lacks_peer_port: bool) -> Self {
-        Self::Alone { node, region: region.clone(), lacks_peer_port, wall_clock: Arc::clone(wall_clock) }
+    pub(crate) fn alone(node: NodeId, region: &Region, clock: &NodeClock, lacks_peer_port: bool) -> Self {
+        Self::Alone { node, region: region.clone(), lacks_peer_port, clock: clock.clone() }
     }
 }
 
@@ -116,9 +117,9 @@ async fn try_to_start(
     }
     let (consensus, consensus_tasks) = match peers {
         Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
-        Peers::Alone { node, region, lacks_peer_port, wall_clock } => {
+        Peers::Alone { node, region, lacks_peer_port, clock } => {
             let peers = Arc::new(Alone { node, region });
-            let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: !lacks_peer_port, seed };
+            let options = ConsensusOptions { node, disk, peers, clock, forms_alone: !lacks_peer_port, seed };
             Consensus::start(options).await?
         }
     };

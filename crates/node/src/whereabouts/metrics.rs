@@ -106,7 +106,7 @@ async fn waiting(
 ) -> Result<Option<Duration>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
     Ok(match app.requests.merge_times.between(ledger, sides.comparer, side.commit, upstream.commit).await? {
-        Arrivals::Merged { oldest, .. } => Some((app.wall_clock)().since(oldest)),
+        Arrivals::Merged { oldest, .. } => Some(app.clock.time().since(oldest)),
         Arrivals::None => Some(Duration::ZERO),
         Arrivals::TooFarApart => None,
     })

@@ -103,6 +103,11 @@ impl LedgerDisk {
         has_room(&self.free_bytes)
     }
 
+    /// The same for a disk whose ledger may not be open.
+    pub fn has_room_on(free_bytes: &FreeBytes) -> bool {
+        has_room(free_bytes)
+    }
+
     /// Whether one job or one sync is taking too long. Jobs wait all the same: Raft must know the outcome of each.
     pub fn hangs(&self) -> bool {
         self.busy.elapsed() >= BUSY_MAX

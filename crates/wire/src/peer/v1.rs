@@ -10,6 +10,7 @@ mod member;
 mod questions;
 mod recent;
 mod reconcile;
+mod time;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,7 @@ pub use member::*;
 pub use questions::*;
 pub use recent::Recent;
 pub use reconcile::*;
+pub use time::*;
 
 /// The schema of the handshake, in every version of the protocol.
 const FIRST: u8 = 1;

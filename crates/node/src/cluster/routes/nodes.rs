@@ -39,7 +39,7 @@ pub(super) async fn list_nodes(
     Ok(cacheable_json(&NodeList {
         node_id: app.projections.identity().node.to_string(),
         region: app.region.to_string(),
-        time: (app.wall_clock)().to_text(),
+        time: app.clock.time().to_text(),
         // Such a node still accepts transitions, and its members show why they do not get them.
         refusal: probes::unready(&app).filter(|kind| *kind != Kind::UnderReplicated).map(|kind| kind.name().to_owned()),
         ledger_state: app.ledger.as_ref().map(|ledger| ledger.state().name().to_owned()),

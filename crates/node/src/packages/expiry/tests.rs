@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, ConsensusOptions, ConsensusTasks};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
@@ -39,7 +40,9 @@ impl Node {
         });
         let node = NodeId::new(1);
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
-        let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: true, seed: 1 };
+        let clock = NodeClock::start(wall_clock);
+        tokio::spawn(clock.clone().follow_alone());
+        let options = ConsensusOptions { node, disk, peers, clock, forms_alone: true, seed: 1 };
         let (ledger, consensus) = Consensus::start(options).await.unwrap();
         let options = PackageOptions { classes: "brief:10m".parse().unwrap(), files_kept: DAY, ..Default::default() };
         tasks.spawn(run(ledger.clone(), || None, GracePeriod::of(&options)));

@@ -37,6 +37,7 @@ use crate::http::response::cacheable_json;
 pub(super) async fn delete_projection(app: App, head: Parts) -> Result<StatusCode, ApiError> {
     let read = read(&app, &head).inspect_err(|error| app.metrics.refused(&error.problem))?;
     let ((tenant, author), artifact, expectation) = read;
+    app.clock_checked().await;
     let outcome = app.projections.retire(&tenant, artifact, expectation, app.storable(&author)).await;
     accepted_write::count_outcome(&app, outcome)?;
     Ok(StatusCode::NO_CONTENT)

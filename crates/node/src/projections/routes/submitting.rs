@@ -26,6 +26,7 @@ const NO_PEER_PORT_RETRY: Duration = Duration::from_secs(30);
 /// Submits a transition. If it resolves a ref that is unknown here, the members are asked for all of its refs at once. A ref that is still
 /// unknown is then asked for alone: only that answer proves that no member knows it.
 pub(super) async fn submit(app: &App, tenant: &TenantId, post: Post) -> Result<Outcome, ApiError> {
+    app.clock_checked().await;
     if !may_need_members(app, &post.submission.transition) {
         return Ok(app.projections.submit(tenant, post).await);
     }

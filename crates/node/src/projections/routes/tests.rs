@@ -18,6 +18,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Request, StatusCode};
 use http_body::Body as _;
 use http_body_util::BodyExt;
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::StoredIdentity;
@@ -90,7 +91,7 @@ impl Node {
             requests: RequestState::default(),
             ledger: None,
             blobs: None,
-            wall_clock: Arc::clone(&options.wall_clock),
+            clock: NodeClock::start(Arc::clone(&options.wall_clock)),
             cluster: None,
             lacks_peer_port: false,
             had_earlier_release: false,

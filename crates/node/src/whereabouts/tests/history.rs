@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTasks, SubmitError};
 use plimsoll_domain::id::{ArtifactId, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{self, DirectiveId, PullRequestState, PullRequestUrl, WriteDraft};
@@ -150,7 +151,8 @@ impl History {
         let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
         tasks.spawn(work.run_as_task(|| async {}));
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
-        let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: true, seed: 1 };
+        let options =
+            ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
         let (consensus, consensus_tasks) = Consensus::start(options).await.unwrap();
 
         let (repository, (stop, stopping)) = (Arc::new(FakeRepository::default()), watch::channel(false));

@@ -74,7 +74,9 @@ impl Group<'_> {
         ];
         let Some((Some(time), field)) = times.into_iter().max() else { return Ok(()) };
         let (now, told) = (self.now, Timestamp { time, node: self.state.clock.node() });
-        self.state.clock.observe_told(now, told).map_err(|drift| WriteError::AheadOfClock { field, time, now, drift })
+        let observed = self.state.clock.observe_told(now, told);
+        let clock_lag = &self.state.options.clock_lag;
+        observed.map_err(|drift| WriteError::AheadOfClock { field, time, now, drift, clock_lag: clock_lag() })
     }
 
     /// `refs` is how many the artifact would have.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, Peers};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{
@@ -48,7 +49,8 @@ async fn reports_use_the_old_commands_until_all_members_are_upgraded() {
     let alone = Alone { node, region: Region::parse("eu").unwrap() };
     let peers = Arc::new(Members { alone, are_upgraded: are_upgraded.clone() });
     let wall_clock = Arc::new(|| UnixNanos::new(1_776_000_000_000_000_000));
-    let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: true, seed: 1 };
+    let options =
+        ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
     let (ledger, _tasks) = Consensus::start(options).await.unwrap();
 
     let tenant = TenantId::parse("acme").unwrap();

@@ -121,6 +121,7 @@ impl GroupSender {
         let fate = if posts.is_empty() {
             Fate::Nothing
         } else {
+            self.app.clock_checked().await;
             match self.app.projections.enqueue(&self.tenant, posts, &self.series).await {
                 Ok(enqueued) => Fate::Enqueued(enqueued),
                 Err(error) => Fate::Refused(error.into()),

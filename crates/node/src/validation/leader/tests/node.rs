@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTasks};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
@@ -39,7 +40,8 @@ impl Node {
         let (mut tasks, node) = (JoinSet::new(), NodeId::new(1));
         tasks.spawn(work.run_as_task(|| async {}));
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
-        let options = ConsensusOptions { node, disk, peers, wall_clock, forms_alone: true, seed: 1 };
+        let options =
+            ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
         let (ledger, consensus) = Consensus::start(options).await.unwrap();
 
         let defaults = QueueSettings::new(TenantId::parse("acme").unwrap(), QueueName::parse("web/main").unwrap());

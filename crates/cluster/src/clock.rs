@@ -1,0 +1,144 @@
+//! The clocks of this node. Everything that stamps, shows or deletes by time reads [`NodeClock::time`], and never the wall clock.
+//!
+//! [`CheckedClock`] has the rules. In a cluster, `members::clock_fence` decides on the steps of the wall clock.
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use plimsoll_domain::checked_clock::{CheckedClock, Comparison, Step};
+use plimsoll_domain::skew::{Moment, Skew, SteadyNanos};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::options::WallClock;
+use tokio::time::{Instant, sleep};
+
+use crate::mutex::lock;
+
+/// How often an idle node looks for a step.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A thread that is descheduled between the readings of the two clocks would see a step. So a slow pair of readings is repeated.
+const READING_TIME_MAX: Duration = Duration::from_micros(250);
+const READINGS_MAX: usize = 4;
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub struct NodeClock(Arc<Inner>);
+
+struct Inner {
+    wall_clock: WallClock,
+    started: Instant,
+    started_at: UnixNanos,
+    checked: Mutex<CheckedClock>,
+}
+
+/// All clocks of the node at one moment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Now {
+    pub(crate) moment: Moment,
+    pub(crate) time: UnixNanos,
+    pub(crate) step: Option<Step>,
+}
+
+impl Now {
+    /// How far the node's time is ahead of its steady clock.
+    pub(crate) fn time_ahead(self) -> Skew {
+        Skew::between(self.time, self.moment.steady)
+    }
+}
+
+impl fmt::Debug for NodeClock {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("NodeClock").field("started_at", &self.0.started_at).finish_non_exhaustive()
+    }
+}
+
+impl NodeClock {
+    /// Starts with the time of the wall clock.
+    pub fn start(wall_clock: WallClock) -> Self {
+        let (started, started_at) = read_both(&wall_clock);
+        Self(Arc::new(Inner { wall_clock, started, started_at, checked: Mutex::default() }))
+    }
+
+    /// The node's time: the wall clock, without the steps that it has not followed.
+    pub fn time(&self) -> UnixNanos {
+        self.read().time
+    }
+
+    /// [`NodeClock::time`] as a function.
+    pub fn as_wall_clock(&self) -> WallClock {
+        let clock = self.clone();
+        Arc::new(move || clock.time())
+    }
+
+    /// How far the wall clock is ahead of the node's time, if it was stepped and the node has not followed.
+    pub fn step(&self) -> Option<Skew> {
+        self.read().step.map(|step| step.size)
+    }
+
+    /// How far the node's time is behind if the wall clock is right. It is zero unless that was stepped forward.
+    pub fn possible_lag(&self) -> Duration {
+        self.step().unwrap_or_default().max(Skew(0)).abs()
+    }
+
+    /// Follows the steps of a node that has no cluster, for ever.
+    pub async fn follow_alone(self) {
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let Now { moment, step, .. } = self.read();
+            let alone = Comparison { now: moment.steady, readings: Vec::new(), others: 0, drift_max: Duration::ZERO };
+            if let Some(step) = step.filter(|step| alone.approves(*step)) {
+                self.follow(step);
+            }
+        }
+    }
+
+    pub(crate) fn read(&self) -> Now {
+        let moment = self.now();
+        let mut checked = lock(&self.0.checked);
+        let before = checked.step();
+        let now = Now { moment, time: checked.read(moment), step: checked.step() };
+        drop(checked);
+        match (before, now.step) {
+            (None, Some(step)) => tracing::warn!(
+                ahead_ms = step.size.0 / 1_000_000,
+                "the wall clock was stepped: this node keeps the time that it had until the step is confirmed"
+            ),
+            (Some(_), None) => tracing::info!("the wall clock shows this node's time again"),
+            _ => {}
+        }
+        now
+    }
+
+    pub(crate) fn follow(&self, step: Step) {
+        if lock(&self.0.checked).follow(step) {
+            tracing::info!(ahead_ms = step.size.0 / 1_000_000, "this node follows the step of its wall clock");
+        }
+    }
+
+    /// The sum of the steps that the node has followed.
+    pub(crate) fn followed(&self) -> Skew {
+        lock(&self.0.checked).followed()
+    }
+
+    pub(crate) fn started_at(&self) -> UnixNanos {
+        self.0.started_at
+    }
+
+    pub(crate) fn uptime(&self) -> Duration {
+        self.0.started.elapsed()
+    }
+
+    /// The machine's two clocks, which measure ages.
+    pub(crate) fn now(&self) -> Moment {
+        let (instant, wall) = read_both(&self.0.wall_clock);
+        let steady = SteadyNanos(self.0.started_at.after(instant.saturating_duration_since(self.0.started)).get());
+        Moment { steady, wall_ahead: Skew::between(wall, steady) }
+    }
+}
+
+fn read_both(wall_clock: &WallClock) -> (Instant, UnixNanos) {
+    let read = || (Instant::now(), wall_clock());
+    let mut attempts = std::iter::repeat_with(read).take(READINGS_MAX - 1);
+    attempts.find(|(instant, _)| instant.elapsed() <= READING_TIME_MAX).unwrap_or_else(read)
+}

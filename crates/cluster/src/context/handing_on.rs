@@ -1,0 +1,25 @@
+//! The state of `members::handing_on`.
+
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use http::{Request, Response};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::members::link_pool::LinkPool;
+
+/// A request of another member's client. A `reply` of `None` declines it, and promises that it had no effect.
+#[derive(Debug)]
+pub struct HandedOn {
+    pub request: Request<Bytes>,
+    pub reply: oneshot::Sender<Option<Response<Bytes>>>,
+}
+
+#[derive(Default)]
+pub(crate) struct HandingOn {
+    pub(crate) pool: LinkPool,
+    /// A connection has 64 streams. Workers that wait for a build must not hold up the renewals of leases.
+    pub(crate) pool_for_long_polls: LinkPool,
+    /// This node's API, once it serves.
+    pub(crate) taker: OnceLock<mpsc::Sender<HandedOn>>,
+}
