@@ -172,6 +172,15 @@ groups:
           summary: "{{ $labels.instance }} refuses writes because its clock is wrong"
           section: docs/operate/troubleshooting.md#plimsollclockfenced
 
+      - alert: PlimsollClockStepped
+        expr: plimsoll_clock_step_seconds != 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The wall clock of {{ $labels.instance }} was stepped by {{ $value }} s, and the node has not followed"
+          section: docs/operate/troubleshooting.md#plimsollclockstepped
+
       - alert: PlimsollUnheard
         expr: plimsoll_unheard_seconds > 0
         for: 1m
