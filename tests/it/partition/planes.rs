@@ -74,7 +74,11 @@ impl Blow {
 
     fn mend(self, cluster: &Cluster, number: u8, disk: &Disk) {
         match self {
-            Self::FullDisk => disk.make_room(),
+            Self::FullDisk => {
+                disk.make_room();
+                let readiness = || cluster.network.as_client(|| cluster.client(number, BOUND).get("/readyz"));
+                until("the store is open again", || readiness().is_ok_and(|answer| answer.status == 200));
+            }
             Self::PowerCut | Self::Kill => cluster.start(number),
             Self::Cut => cluster.network.mend(),
             Self::ClockJump(_) => cluster.clock(number).set(0),
@@ -96,7 +100,7 @@ fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: 
         let disk = disks[usize::from(struck) - 1];
         pushes.damage(cluster, DAMAGED);
         Builds::damage_mirror(cluster, leader);
-        println!("{:.0?}: {blow:?} at node {struck}; node {leader} leads", begun.elapsed());
+        println!("{:.0?}: {blow:?} at node {struck}; node {leader} leads; {:.0?} MiB", begun.elapsed(), memory.last());
         blow.strike(cluster, struck, disk);
         written.more(10);
         load.more(cluster.numbers().filter(|number| *number != struck), 20);
