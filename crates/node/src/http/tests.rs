@@ -235,7 +235,7 @@ async fn a_node_is_ready_until_it_cannot_take_writes() {
     assert_eq!(ready(fine).await, (200, r#"{"ready":true,"reason":null}"#.to_owned()));
     let (full, _writer) = inner();
     let full = Inner { reserve_bytes: u64::MAX, ..full };
-    let reason = r#"{"ready":false,"reason":"urn:plimsoll:problem:disk-full"}"#;
+    let reason = r#"{"ready":false,"reason":"urn:plimsoll:problem:disk-full","trouble":"the disk is full"}"#;
     assert_eq!(ready(full).await, (200, reason.to_owned()));
     let (stopping, _writer) = inner();
     let stopping = Inner { stopping: watch::channel(true).1, ..stopping };
