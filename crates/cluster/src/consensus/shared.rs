@@ -104,8 +104,10 @@ impl Shared {
             || silence.or_else(|| self.contact.led_for()).is_none_or(|silence| silence <= silence_max);
         let has_quorum =
             || !self.contact.is_stalled() && (is_acknowledged() || self.contact.polled_within(silence_max));
+        // A sole voter has no successor, so it waits for its disk.
+        let holds_up_others = || self.disk.hangs() && !seat.leads_alone();
         // This runs for each request, so the disk is checked last.
-        seat.is_leader() && !(has_quorum() && !self.disk.hangs() && self.may_lead())
+        seat.is_leader() && (!has_quorum() || holds_up_others() || !self.may_lead())
     }
 
     /// Whether this follower has heard the leader lately. It polls once in two election timeouts at least, if heartbeats stay away.
