@@ -219,7 +219,8 @@ async fn writes_that_are_refused_unread_are_counted() {
     }
 }
 
-#[tokio::test]
+/// Time is paused, because the wall clock of the fixture stands still: that would count as a step.
+#[tokio::test(start_paused = true)]
 async fn a_node_is_ready_until_it_cannot_take_writes() {
     let ready = |inner: Inner| async {
         let app = App::new(inner);
