@@ -11,8 +11,10 @@
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
 //! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
+//! - [`back_off`]: the pause before a retry.
 //! - [`planted`]: faults that a simulation has to find; never in a release.
 
+pub mod back_off;
 pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;
