@@ -9,5 +9,6 @@
 
 pub(crate) mod background;
 pub(crate) mod connections;
+pub(crate) mod leader;
 pub(crate) mod ledger;
 pub(crate) mod writer;

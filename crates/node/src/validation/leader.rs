@@ -1,7 +1,7 @@
 //! The tasks that run while this node leads the ledger.
 //!
-//! They keep nothing that the next leader needs, so they are simply dropped. Two nodes may run them for a moment, which is safe: each
-//! effect outside is guarded by a command of the ledger, or by a compare-and-swap, or is a webhook event that may be repeated.
+//! Two nodes may run them for a moment, which is safe: each effect outside is guarded by a command of the ledger, or by a
+//! compare-and-swap, or is a webhook event that may be repeated.
 //!
 //! All timeouts count on the monotonic clock, from when this leader first saw the attempt. A failover can extend a lease or a deadline. Neither
 //! it nor a clock that jumps can shorten one.
@@ -16,56 +16,50 @@ mod tests;
 pub(crate) mod webhooks;
 mod worker_timeouts;
 
-use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, join_all};
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::timestamp::UnixNanos;
-use tokio::task::{JoinError, JoinSet};
-use tokio::time::sleep;
 
 use self::webhooks::Webhook;
 use super::queues::Queues;
-
-const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+use crate::tasks::leader::while_leading;
 
 pub(crate) async fn run(queues: Queues, ledger: Consensus, webhooks: Vec<Arc<Webhook>>) {
     let started_at = ledger.now();
-    loop {
-        let term = ledger.term();
-        if ledger.leads() && ledger.catch_up_with_latest().await.is_ok() {
-            let mut tasks = start(&queues, &webhooks, started_at);
-            while ledger.leads() && ledger.term() == term {
-                sleep(LEADERSHIP_CHECK_INTERVAL).await;
-                if let Some(Err(Ok(panic))) =
-                    tasks.try_join_next().map(|ended| ended.map_err(JoinError::try_into_panic))
-                {
-                    resume_unwind(panic);
-                }
-            }
-            tasks.shutdown().await;
-            ledger.leases().clear();
-        }
-        sleep(LEADERSHIP_CHECK_INTERVAL).await;
+    while_leading(&ledger, || async {
+        let _leases = LeasesOfTerm(&ledger);
+        join_all(tasks(&queues, &webhooks, started_at)).await;
+    })
+    .await;
+}
+
+/// Forgets the heartbeats of workers when the term ends.
+struct LeasesOfTerm<'a>(&'a Consensus);
+
+impl Drop for LeasesOfTerm<'_> {
+    fn drop(&mut self) {
+        self.0.leases().clear();
     }
 }
 
-fn start(queues: &Queues, webhooks: &[Arc<Webhook>], node_started_at: UnixNanos) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
+fn tasks(queues: &Queues, webhooks: &[Arc<Webhook>], node_started_at: UnixNanos) -> Vec<BoxFuture<'static, ()>> {
+    let mut tasks = Vec::new();
     for poller in poller::pollers(queues) {
-        tasks.spawn(poller.run());
+        tasks.push(poller.run().boxed());
     }
     for queue in queues.all() {
-        tasks.spawn(supervisor::run(Arc::clone(queue)));
+        tasks.push(supervisor::run(Arc::clone(queue)).boxed());
         if let Some(reference) = &queue.settings.promote {
-            tasks.spawn(promoter::run(Arc::clone(queue), reference.clone()));
+            tasks.push(promoter::run(Arc::clone(queue), reference.clone()).boxed());
         }
         if webhooks.iter().any(|webhook| webhook.options.covers(&queue.settings)) {
-            tasks.spawn(project_turns::run(Arc::clone(queue)));
+            tasks.push(project_turns::run(Arc::clone(queue)).boxed());
         }
         for webhook in webhooks.iter().filter(|webhook| webhook.options.covers(&queue.settings)) {
-            tasks.spawn(webhooks::run(Arc::clone(queue), Arc::clone(webhook), node_started_at));
+            tasks.push(webhooks::run(Arc::clone(queue), Arc::clone(webhook), node_started_at).boxed());
         }
     }
     tasks

@@ -1,0 +1,33 @@
+//! Runs a task only while this node leads the ledger.
+//!
+//! Such a task keeps nothing that the next leader needs, so it is simply dropped when the term ends. A deposed leader learns of that late,
+//! so two nodes may run the task for a moment: each of its effects must be guarded by the ledger, or be safe to repeat.
+
+use std::future::pending;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use plimsoll_cluster::consensus::Consensus;
+use tokio::time::sleep;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Starts the task once in each term in which this node leads, after it has applied everything that earlier leaders committed.
+pub(crate) async fn while_leading<Task: Future<Output = ()>>(ledger: &Consensus, mut start: impl FnMut() -> Task) {
+    loop {
+        let term = ledger.term();
+        if ledger.leads() && ledger.catch_up_with_latest().await.is_ok() {
+            let term_ended = async {
+                while ledger.leads() && ledger.term() == term {
+                    sleep(CHECK_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = term_ended => {}
+                () = start().then(|()| pending()) => {}
+            }
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}
