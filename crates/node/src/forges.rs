@@ -5,14 +5,12 @@
 //!
 //! - `github`, `gitlab` and `gitea` are the adapters: only they know a forge's JSON.
 //! - `recorder` decides which reports count, and submits them.
-//! - `webhook` is the shared part of the routes, with `secret` and `signature`.
-//! - `poller` schedules the repositories of a token, `topic` chooses what to ask, and `listing` reads pages through `client`.
+//! - `webhook` is the shared part of the routes.
+//! - `poller` schedules the repositories of a token, `topic` chooses what to ask, and `listing` reads pages through [`crate::forge_api`].
 //! - `comments` is the only part that writes to a forge.
-//! - `settings` and `table` make the `options`.
+//! - `settings` make the `options`.
 
-pub(crate) mod client;
 pub(crate) mod comments;
-mod forge;
 pub(crate) mod gitea;
 pub mod github;
 pub(crate) mod gitlab;
@@ -21,9 +19,6 @@ pub(crate) mod options;
 pub(crate) mod poller;
 mod recorder;
 mod report;
-mod secret;
 pub(crate) mod settings;
-pub(crate) mod signature;
-pub(crate) mod table;
 mod topic;
 pub(crate) mod webhook;

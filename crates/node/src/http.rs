@@ -7,6 +7,7 @@
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks and metrics.
 //! - [`remote_server`]: requests that the node itself sends. [`handing_on`]: those that it passes to another member.
+//! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
 pub mod access;
 pub(crate) mod body_memory;
@@ -29,7 +30,9 @@ pub(crate) mod remote_server;
 pub(crate) mod response;
 pub(crate) mod response_memory;
 pub(crate) mod search_text;
+pub(crate) mod secret;
 pub(crate) mod server;
+pub(crate) mod signature;
 pub(crate) mod tagged_reads;
 #[cfg(test)]
 mod tests;

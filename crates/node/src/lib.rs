@@ -27,6 +27,7 @@ mod deprecated;
 mod directives;
 mod environments;
 mod error;
+mod forge_api;
 mod forges;
 mod http;
 mod metrics;

@@ -24,7 +24,7 @@ use histogram::Histogram;
 use text_format::{Family, counter, gauge, or_nan};
 
 use crate::cluster::{ledger_metrics, member_metrics};
-use crate::forges::github::metrics::GithubMetrics;
+use crate::forge_api::metrics::GithubMetrics;
 use crate::validation::leader::webhooks::Webhook;
 use crate::validation::metrics::{render_queues, render_webhooks};
 use crate::validation::queues::Queues;

@@ -270,7 +270,7 @@ mod tests {
     use super::*;
     use crate::config::CorsOrigins;
     use crate::forges::github::{GithubOptions, Secret, secrets};
-    use crate::forges::signature;
+    use crate::http::signature;
     use crate::packages::PackageOptions;
     use crate::platform::fixture::{Handed, in_memory};
 

@@ -1,7 +1,7 @@
 //! The repositories that a node follows. Each node fetches them itself, and keeps their history in memory.
 //!
 //! - `setup`: the repositories of a node, with their upstreams. `real_setup` makes them from the configured `options`, and a simulation
-//!   brings its own. `settings` reads the table of the configuration file.
+//!   brings its own. `settings` reads the table of the configuration file, and `forge_table` its keys that connect a forge.
 //! - `joining` makes one entry of all setups and queues of a repository. `all` has a `Followed` for each, and finds it by its name.
 //! - `followed` is what requests use. `schedule` says when to fetch, `fetching` does it, and `graph` builds the history.
 //! - `routes` is the HTTP API, and `metrics` has the metrics.
@@ -9,6 +9,7 @@
 pub(crate) mod all;
 pub(crate) mod fetching;
 pub(crate) mod followed;
+mod forge_table;
 mod graph;
 mod joining;
 pub(crate) mod metrics;

@@ -15,8 +15,8 @@ use tokio::time::sleep;
 
 use super::comment::{self, Listed};
 use super::rollout::{Context, Rollout};
-use crate::forges::client::rate_limit::backoff;
-use crate::forges::client::rate_limited::PollError;
+use crate::forge_api::rate_limit::backoff;
+use crate::forge_api::rate_limited::PollError;
 use crate::forges::comments::{Comments, IfMissing};
 use crate::repositories::followed::Followed;
 use crate::whereabouts::comparison::{CompareError, Comparer};

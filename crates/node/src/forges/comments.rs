@@ -14,14 +14,14 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
-use super::client::api::Api;
-use super::client::rate_limited::{Found, PollError, RateLimitedClient};
-use super::forge::Forge;
 use super::listing::{Listing, PageCache};
-use super::options::ForgeOptions;
-use super::secret::Secret;
 use crate::app::App;
+use crate::forge_api::api::Api;
+use crate::forge_api::forge::Forge;
+use crate::forge_api::options::ForgeOptions;
+use crate::forge_api::rate_limited::{Found, PollError, RateLimitedClient};
 use crate::http::remote_server::Dialer;
+use crate::http::secret::Secret;
 
 /// Comments of earlier versions are found by it, so it never changes.
 const MARKER: &str = "<!-- plimsoll:deployments -->";

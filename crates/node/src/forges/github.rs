@@ -8,7 +8,6 @@
 pub(super) mod checks;
 pub(crate) mod delivery;
 pub(super) mod deployments;
-pub(crate) mod metrics;
 mod options;
 pub(crate) mod poller;
 pub(super) mod pulls;
@@ -25,5 +24,5 @@ pub use options::GithubOptions;
 pub(crate) use options::{repositories, secrets, tokens};
 pub use repository::ListedRepositories;
 
-pub use super::client::address::{ApiAddress, NotAnApi};
-pub use super::secret::Secret;
+pub use crate::forge_api::address::{ApiAddress, NotAnApi};
+pub use crate::http::secret::Secret;

@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::client::link_header;
-use super::client::rate_limited::{Found, PollError, RateLimitedClient};
-use super::options::ForgeOptions;
+use crate::forge_api::link_header;
+use crate::forge_api::options::ForgeOptions;
+use crate::forge_api::rate_limited::{Found, PollError, RateLimitedClient};
 use crate::http::remote_server::Answer;
 
 /// The most pages of one list. Lists begin with their newest items.

@@ -14,16 +14,16 @@ use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::peer::HAS_REPORTS;
 use tokio::time::{Instant, sleep};
 
-use super::client::api::Api;
-use super::client::rate_limit::backoff;
-use super::client::rate_limited::{PollError, RateLimitedClient};
 use super::listing::{Listing, PageCache};
-use super::options::ForgeOptions;
 use super::recorder::Recorder;
-use super::secret::Secret;
 use super::topic::{Topic, TopicError};
 use crate::app::App;
+use crate::forge_api::api::Api;
+use crate::forge_api::options::ForgeOptions;
+use crate::forge_api::rate_limit::backoff;
+use crate::forge_api::rate_limited::{PollError, RateLimitedClient};
 use crate::http::remote_server::Dialer;
+use crate::http::secret::Secret;
 use crate::reports::sources::SourceHealth;
 use crate::repositories::followed::Followed;
 

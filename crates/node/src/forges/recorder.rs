@@ -13,8 +13,8 @@ use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 
-use super::forge::Forge;
 use super::report::{Check, Deployment, PullRequest};
+use crate::forge_api::forge::Forge;
 use crate::reports::backlog::{Backlog, KeepError, Sender};
 use crate::reports::fields::web_link;
 use crate::reports::is_news;

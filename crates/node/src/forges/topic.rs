@@ -10,12 +10,12 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 
-use super::client::rate_limited::PollError;
-use super::forge::Forge;
 use super::listing::Listing;
 use super::recorder::{RecordError, Recorder};
 use super::report::Check;
 use super::{gitea, github, gitlab};
+use crate::forge_api::forge::Forge;
+use crate::forge_api::rate_limited::PollError;
 use crate::repositories::followed::Followed;
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 

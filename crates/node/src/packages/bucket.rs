@@ -24,8 +24,8 @@ use plimsoll_cluster::net::{Connector, Tcp};
 use plimsoll_dial::https::Https;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use crate::forges::github::Secret;
 use crate::http::remote_server::{connect, plain_address};
+use crate::http::secret::Secret;
 
 /// How long a connection may take, and an answer once a request is on its way.
 const CONNECTING_TIME_MAX: Duration = Duration::from_secs(10);

@@ -8,9 +8,9 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_scm::{GitUpstream, Upstream, clone_at};
 
+use super::forge_table;
 use super::options::{GitOptions, RepositoryOptions, is_path};
 use super::setup::{RepositorySettings, RepositorySetup};
-use crate::forges;
 use crate::validation::ValidationOptions;
 use crate::validation::options::QueueOptions;
 
@@ -53,7 +53,7 @@ fn of_queue(QueueOptions { settings: queue, git, .. }: &QueueOptions) -> Reposit
         name: queue.repository.clone(),
         shows_default_branch: false,
         poll: queue.poll,
-        forge: forges::table::of_queue(queue, git),
+        forge: forge_table::of_queue(queue, git),
         ..RepositorySettings::new(queue.tenant.clone())
     };
     RepositoryOptions { settings, git: git.clone() }

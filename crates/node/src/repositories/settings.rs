@@ -5,12 +5,12 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use toml::Value;
 
+use super::forge_table;
 use super::options::{GitOptions, RepositoryOptions, is_path};
 use super::setup::RepositorySettings;
 use crate::config::fields::{Fields, each, tables};
 use crate::config::rules::path;
 use crate::config::setting::{REPOSITORY, Setting};
-use crate::forges;
 use crate::validation::settings::{DAY_S, git_names};
 
 /// The key of the tables.
@@ -96,7 +96,7 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryO
         poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
         ..defaults
     };
-    let forge = forges::table::of_repository(&fields, &settings, &git)?;
+    let forge = forge_table::of_repository(&fields, &settings, &git)?;
     Ok(RepositoryOptions { settings: RepositorySettings { forge, ..settings }, git })
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_scm::Upstream;
 
-use crate::forges::options::ForgeOptions;
+use crate::forge_api::options::ForgeOptions;
 
 /// A repository, and where its history comes from. Setups of one tenant and name are joined.
 #[derive(Debug, Clone)]

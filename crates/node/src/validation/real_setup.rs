@@ -19,7 +19,7 @@ use super::setup::{QueueSettings, QueueSetup};
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
-use crate::forges::github::Secret;
+use crate::http::secret::Secret;
 use crate::platform::{listen, system_time};
 use crate::repositories::options::GitOptions;
 use crate::repositories::real_setup::repositories;

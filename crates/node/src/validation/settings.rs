@@ -15,7 +15,7 @@ use super::runners::github_actions::ActionsOptions;
 use super::{QueueSettings, ValidationOptions};
 use crate::config::fields::{Fields, each};
 use crate::config::rules::path;
-use crate::forges::github::ApiAddress;
+use crate::forge_api::address::ApiAddress;
 use crate::http::remote_server::Url;
 use crate::repositories::options::GitOptions;
 

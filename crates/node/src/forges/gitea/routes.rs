@@ -9,7 +9,7 @@ use utoipa_axum::routes;
 use super::pulls::PullRequestEvent;
 use super::statuses::StatusEvent;
 use crate::app::App;
-use crate::forges::forge::Forge;
+use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
 use crate::http::documented_problems::OfDelivery;

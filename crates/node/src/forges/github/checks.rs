@@ -7,7 +7,7 @@ use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forges::client::rate_limited::PollError;
+use crate::forge_api::rate_limited::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 

@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forges::client::rate_limited::PollError;
+use crate::forge_api::rate_limited::PollError;
 use crate::forges::listing::{Listing, filter};
 use crate::forges::report;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 
 use super::repository::{ListedRepositories, Repository};
-use crate::forges::client::address::ApiAddress;
-use crate::forges::forge::Forge;
-use crate::forges::options::ForgeOptions;
-use crate::forges::secret::{self, Secret};
+use crate::forge_api::address::ApiAddress;
+use crate::forge_api::forge::Forge;
+use crate::forge_api::options::ForgeOptions;
+use crate::http::secret::{self, Secret};
 
 /// The most tokens, and the most secrets of webhooks: each token has a task of its own.
 const SECRETS_MAX: usize = 256;

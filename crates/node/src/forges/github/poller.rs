@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep_until};
 use super::records::Records;
 use super::repository::{ListedRepositories, Repository, by_repository};
 use super::repository_poll::{Reporter, RepositoryPoll};
-use crate::forges::client::rate_limit::backoff;
-use crate::forges::client::rate_limited::{PollError, RateLimitedClient};
+use crate::forge_api::rate_limit::backoff;
+use crate::forge_api::rate_limited::{PollError, RateLimitedClient};
 
 /// How often a node looks whether it leads, and whether the ledger takes reports again.
 const LOOK_EVERY: Duration = Duration::from_secs(5);

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Rep
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_store::ledger::LedgerError;
 
-use crate::forges::forge::Forge;
+use crate::forge_api::forge::Forge;
 use crate::forges::recorder::Recorder;
 use crate::reports::backlog::KeepError;
 

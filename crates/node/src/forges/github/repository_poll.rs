@@ -17,8 +17,8 @@ use serde::de::DeserializeOwned;
 use super::pulls::{CHANGES, Listed};
 use super::records::{NotTaken, Records};
 use super::repository::Repository;
-use crate::forges::client::link_header;
-use crate::forges::client::rate_limited::{Found, PollError, RateLimitedClient};
+use crate::forge_api::link_header;
+use crate::forge_api::rate_limited::{Found, PollError, RateLimitedClient};
 use crate::http::remote_server::Answer;
 
 /// Pull requests that have not changed for this long are fetched one by one.

@@ -14,7 +14,7 @@ use super::delivery::GithubDelivery;
 use super::deployments::DeploymentStatusEvent;
 use super::webhook_reports;
 use crate::app::App;
-use crate::forges::forge::Forge;
+use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
 use crate::http::documented_problems::OfDelivery;

@@ -19,12 +19,12 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 use self::github::{Github, TOKEN};
-use super::metrics::GithubMetrics;
 use super::poller::Poller;
 use super::records::{NotTaken, Records};
 use super::{ApiAddress, Secret, repositories};
-use crate::forges::client::api::Api;
-use crate::forges::client::rate_limited::RateLimitedClient;
+use crate::forge_api::api::Api;
+use crate::forge_api::metrics::GithubMetrics;
+use crate::forge_api::rate_limited::RateLimitedClient;
 use crate::http::remote_server::Dialer;
 
 const AUTHORITY: &str = "127.0.0.1:9000";

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
 use super::time;
-use crate::forges::client::rate_limited::PollError;
+use crate::forge_api::rate_limited::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 

@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderValue};
 use ring::hmac;
 use subtle::ConstantTimeEq as _;
 
-use crate::forges::secret::Secret;
+use crate::http::secret::Secret;
 
 const TOKEN: &str = "x-gitlab-token";
 const SIGNATURE: &str = "webhook-signature";

@@ -11,7 +11,7 @@ use super::merge_requests::MergeRequest;
 use super::pipelines::Pipeline;
 use super::proof::Proof;
 use crate::app::App;
-use crate::forges::forge::Forge;
+use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::webhook::{TenantPath, Webhook};
 use crate::http::documented_problems::OfDelivery;

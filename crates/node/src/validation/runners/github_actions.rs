@@ -30,8 +30,8 @@ use serde_json::json;
 use self::artifact::ArtifactPage;
 use self::client::{Call, Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
-use crate::forges::client::api::error_message;
-use crate::forges::github::ApiAddress;
+use crate::forge_api::address::ApiAddress;
+use crate::forge_api::api::error_message;
 use crate::http::remote_server::{Dialer, Keep};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 

@@ -18,7 +18,7 @@ use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::peer::{HAS_LEDGER, NEWEST};
 
 use super::url;
-use crate::forges::forge::Forge;
+use crate::forge_api::forge::Forge;
 use crate::forges::recorder::Recorder;
 
 /// A cluster that is being upgraded.

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use super::fake_github::{API, Fault, GREEN, Github, Script, error, html_url};
 use super::node::{Node, SECOND, clock, until};
 use super::server::{Reply, Server};
-use crate::forges::github::ApiAddress;
+use crate::forge_api::address::ApiAddress;
 use crate::validation::runners::github_actions::{ActionsOptions, GithubActions};
 use crate::validation::{Build, RunnerError};
 

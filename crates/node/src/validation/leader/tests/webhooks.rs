@@ -18,9 +18,9 @@ use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
 use super::server::{Handler, Reply, Server};
-use crate::forges::github::Secret;
-use crate::forges::signature;
 use crate::http::remote_server::Url;
+use crate::http::secret::Secret;
+use crate::http::signature;
 use crate::validation::leader::webhooks::VALIDATION_EVENTS;
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::queue_handle::{QueueHandle, own_actor};

@@ -16,9 +16,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::message::{Message, VALIDATION_EVENTS};
-use crate::forges::github::Secret;
-use crate::forges::signature;
 use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
+use crate::http::secret::Secret;
+use crate::http::signature;
 use crate::validation::setup::QueueSettings;
 
 const BACKOFF_MIN: Duration = Duration::from_secs(1);

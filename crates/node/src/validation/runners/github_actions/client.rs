@@ -9,12 +9,13 @@ use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
-use crate::forges::client::api::{Api, error_message};
-use crate::forges::client::link_header;
-use crate::forges::client::rate_limit::RateLimit;
-use crate::forges::client::response_class::ResponseClass;
-use crate::forges::github::{ApiAddress, Secret};
+use crate::forge_api::address::ApiAddress;
+use crate::forge_api::api::{Api, error_message};
+use crate::forge_api::link_header;
+use crate::forge_api::rate_limit::RateLimit;
+use crate::forge_api::response_class::ResponseClass;
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
+use crate::http::secret::Secret;
 use crate::validation::runner::RunnerError;
 
 /// A renamed repository needs one.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The most bytes of one.
-pub(super) const BYTES_MAX: usize = 256;
+pub(crate) const BYTES_MAX: usize = 256;
 
 /// The most bytes of a file with a secret. Tokens of GitHub Apps can have several hundred.
 const FILE_BYTES_MAX: usize = 4_096;
@@ -40,7 +40,7 @@ impl Secret {
     }
 
     /// The token of `user:token`, or else all of it.
-    pub(super) fn without_user(&self) -> Self {
+    pub(crate) fn without_user(&self) -> Self {
         self.0.split_once(':').map_or_else(|| self.clone(), |(_, token)| Self(token.into()))
     }
 

@@ -5,7 +5,10 @@
 
 pub(crate) mod address;
 pub(crate) mod api;
+pub(crate) mod forge;
 pub(crate) mod link_header;
+pub(crate) mod metrics;
+pub(crate) mod options;
 pub(crate) mod rate_limit;
 pub(crate) mod rate_limited;
 pub(crate) mod response_class;

@@ -6,13 +6,13 @@ use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
 use toml::Value;
 
-use super::client::address::ApiAddress;
-use super::forge::Forge;
-use super::options::ForgeOptions;
+use super::RepositorySettings;
+use super::options::{GitOptions, is_path};
 use crate::config::fields::Fields;
 use crate::config::rules::path;
-use crate::repositories::RepositorySettings;
-use crate::repositories::options::{GitOptions, is_path};
+use crate::forge_api::address::ApiAddress;
+use crate::forge_api::forge::Forge;
+use crate::forge_api::options::ForgeOptions;
 use crate::validation::QueueSettings;
 
 /// Each pattern can cost a request in every poll.

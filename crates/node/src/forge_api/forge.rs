@@ -10,14 +10,14 @@ pub(crate) enum Forge {
 }
 
 impl Forge {
-    pub(super) const ALL: [Self; 3] = [Self::Github, Self::Gitlab, Self::Gitea];
+    pub(crate) const ALL: [Self; 3] = [Self::Github, Self::Gitlab, Self::Gitea];
 
-    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         Self::ALL.into_iter().find(|forge| forge.name() == text).ok_or(r#"must be "github", "gitlab" or "gitea""#)
     }
 
     /// The public service at an origin, such as `https://github.com`.
-    pub(super) fn at(origin: &str) -> Option<Self> {
+    pub(crate) fn at(origin: &str) -> Option<Self> {
         match origin {
             "https://github.com" => Some(Self::Github),
             "https://gitlab.com" => Some(Self::Gitlab),
@@ -26,7 +26,7 @@ impl Forge {
     }
 
     /// Its name in settings and routes, and as the actor of events.
-    pub(super) const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Github => "github",
             Self::Gitlab => "gitlab",
@@ -35,7 +35,7 @@ impl Forge {
     }
 
     /// The usual URL of the API of an installation.
-    pub(super) fn api_at(self, origin: &str) -> String {
+    pub(crate) fn api_at(self, origin: &str) -> String {
         match self {
             Self::Github if origin == "https://github.com" || origin.ends_with(".ghe.com") => {
                 origin.replace("://", "://api.")
@@ -47,7 +47,7 @@ impl Forge {
     }
 
     /// The path of a repository within the API.
-    pub(super) fn path_of(self, repository: &RepositoryName) -> String {
+    pub(crate) fn path_of(self, repository: &RepositoryName) -> String {
         match self {
             Self::Github | Self::Gitea => format!("/repos/{repository}"),
             Self::Gitlab => format!("/projects/{}", repository.as_str().replace('/', "%2F")),

@@ -11,12 +11,12 @@ use thiserror::Error;
 
 use super::address::ApiAddress;
 use super::api::{API_VERSION, Api, error_message};
+use super::forge::Forge;
+use super::metrics::{GithubMetrics, Outcome};
 use super::rate_limit::RateLimit;
 use super::response_class::{Allowance, ResponseClass};
-use crate::forges::forge::Forge;
-use crate::forges::github::metrics::{GithubMetrics, Outcome};
-use crate::forges::secret::Secret;
 use crate::http::remote_server::{Answer, Unanswered};
+use crate::http::secret::Secret;
 
 /// A client that backs off when the forge asks for it.
 pub(crate) struct RateLimitedClient {

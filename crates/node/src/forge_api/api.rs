@@ -8,9 +8,9 @@ use http::{HeaderValue, Method, Request, header, request};
 use serde::Deserialize;
 
 use super::address::ApiAddress;
-use crate::forges::forge::Forge;
-use crate::forges::secret::Secret;
+use super::forge::Forge;
 use crate::http::remote_server::{Answer, Connection, Dialer, Keep, Unanswered};
+use crate::http::secret::Secret;
 
 /// A page of 100 pull requests is some 2 MB. With the longest texts that GitHub takes it is 10 MB, and more where they are escaped.
 const ANSWER_BYTES_MAX: usize = 32 << 20;

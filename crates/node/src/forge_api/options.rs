@@ -1,0 +1,34 @@
+//! Connections to forges, as the configuration describes them.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use plimsoll_domain::history::matches_pattern;
+use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::whereabouts::RepositoryName;
+
+use super::address::ApiAddress;
+use super::forge::Forge;
+
+/// The connection of a repository to its forge.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ForgeOptions {
+    pub(crate) forge: Forge,
+    pub(crate) api: ApiAddress,
+    /// The forge's name for the repository.
+    pub(crate) path: RepositoryName,
+    pub(crate) token_file: Option<PathBuf>,
+    /// Patterns of the environments that count.
+    pub(crate) deployments: Vec<String>,
+    /// The environments that the comment on a pull request lists. Without any, there are no comments.
+    pub(crate) comment: Vec<EnvironmentName>,
+    /// The interval of the poller; `None` turns it off.
+    pub(crate) poll: Option<Duration>,
+}
+
+impl ForgeOptions {
+    /// Whether deployments to an environment count. Letter case is ignored, as at GitHub.
+    pub(crate) fn counts(&self, environment: &str) -> bool {
+        self.deployments.iter().any(|pattern| matches_pattern(&pattern.to_lowercase(), &environment.to_lowercase()))
+    }
+}
