@@ -8,12 +8,10 @@
 //! into digests while they are parsed. Those for GitHub are kept in a type that does not show them. No [`ConfigError`]
 //! has a secret.
 
-pub(crate) mod fields;
 mod file;
 mod loading;
-pub(crate) mod rules;
-pub(crate) mod setting;
 mod settings;
+pub(crate) mod validation_options;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -28,18 +26,18 @@ use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
 use thiserror::Error;
 
+use crate::settings::MIB;
+pub use crate::settings::{SEEDS_MAX, Setting};
 pub use loading::{Sources, unknown_variables};
-use setting::MIB;
-pub use setting::{SEEDS_MAX, Setting};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
+use validation_options::ValidationOptions;
 
 use crate::forges::github::GithubOptions;
 use crate::http::access::{BearerToken, TOKENS_MAX, only_tenant};
+pub use crate::http::cors::CorsOrigins;
 use crate::http::rate_limits::Rate;
-pub use crate::node_options::CorsOrigins;
 use crate::node_options::NodeOptions;
 use crate::packages::PackageOptions;
-use crate::validation::ValidationOptions;
 
 /// The prefix of the environment variables of settings.
 pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
@@ -240,8 +238,8 @@ struct SettingName<'a> {
 impl fmt::Display for SettingName<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.origin {
-            Origin::Variable => formatter.write_str(&setting::variable_of(self.setting)),
-            Origin::Flag => write!(formatter, "--{}", setting::flag_of(self.setting)),
+            Origin::Variable => formatter.write_str(&crate::settings::variable_of(self.setting)),
+            Origin::Flag => write!(formatter, "--{}", crate::settings::flag_of(self.setting)),
             Origin::File(path) => write!(formatter, "{}: {}", path.display(), self.setting),
         }
     }

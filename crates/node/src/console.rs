@@ -40,7 +40,7 @@ use tower_http::compression::CompressionLayer;
 use self::state::Console;
 use self::view::View;
 use self::visit::Visit;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::extract::accepted;
 
 /// Nothing inline, and nothing from elsewhere.

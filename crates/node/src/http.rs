@@ -10,6 +10,7 @@
 //! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
 pub mod access;
+pub(crate) mod app;
 pub(crate) mod body_memory;
 pub(crate) mod concurrency_limits;
 pub(crate) mod cors;

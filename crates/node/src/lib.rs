@@ -18,7 +18,6 @@
 #![deny(missing_docs)]
 
 mod announcements;
-mod app;
 mod backup;
 mod cluster;
 pub mod config;
@@ -31,6 +30,7 @@ mod forge_api;
 mod forges;
 mod http;
 mod metrics;
+mod metrics_page;
 pub mod migration;
 pub mod node;
 mod node_options;
@@ -41,6 +41,8 @@ mod reports;
 pub mod repositories;
 mod routes;
 mod running_node;
+mod settings;
+mod setup;
 mod tasks;
 pub mod validation;
 mod whereabouts;

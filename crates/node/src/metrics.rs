@@ -4,7 +4,6 @@
 //! The state of the store is read at each scrape. There is no global registry: two nodes in one process count separately.
 
 mod histogram;
-pub(crate) mod page;
 pub(crate) mod text_format;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -358,7 +357,7 @@ fn load(number: &AtomicU64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::app::App;
+    use crate::http::app::App;
 
     fn has(text: &str, line: &str) {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");

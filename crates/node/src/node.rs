@@ -16,9 +16,10 @@ use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
-use crate::app::{App, Inner, RequestState};
 use crate::backup::restore_marks;
+use crate::cluster::ledger_tasks::{self as ledger, Peers};
 use crate::http::access::Access;
+use crate::http::app::{App, Inner, RequestState};
 use crate::http::https::{self, Https};
 use crate::http::rate_limits::RateLimits;
 use crate::http::server::{self, Server};
@@ -28,19 +29,19 @@ use crate::projections::purging;
 use crate::reports::backlog::Backlog;
 use crate::reports::sources::Sources;
 use crate::routes;
-use crate::tasks::background::{
+use crate::setup::ValidationSetup;
+use crate::tasks::connections::ServerTask;
+use crate::tasks::supervisor::{
     Background, start_announcements, start_forges, start_indexes, start_packages, start_reports, start_repositories,
     start_validation,
 };
-use crate::tasks::connections::ServerTask;
-use crate::tasks::ledger::{self, Peers};
 use crate::tasks::writer::{WriterTask, Writing};
-use crate::validation::ValidationSetup;
 use crate::validation::stovepipe::server::GrpcServer;
 
-pub use crate::error::{StartError, StopError};
+pub use crate::error::StartError;
 pub use crate::node_options::NodeOptions;
 pub use crate::running_node::RunningNode;
+pub use crate::tasks::error::StopError;
 
 /// The former name of the type of [`NodeOptions::cluster`].
 #[deprecated(note = "take it from `Config::node_options`; its field `advertise_http` is now `http`")]
@@ -69,7 +70,8 @@ impl Node {
         platform.wall_clock = clock.as_wall_clock();
         let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
         let random = SplitMix64::new(platform.seed);
-        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform)).transpose()?;
+        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform));
+        let grpc = grpc.transpose().map_err(StartError::Address)?;
         let (projections, writer) = open_store(&options, &platform, &clock, &random)?;
         let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
         let together = join(&options, platform.peers, &projections, &clock, local_addr, &random);
@@ -268,8 +270,8 @@ mod tests {
     use tokio::sync::mpsc;
 
     use super::*;
-    use crate::config::CorsOrigins;
     use crate::forges::github::{GithubOptions, Secret, secrets};
+    use crate::http::cors::CorsOrigins;
     use crate::http::signature;
     use crate::packages::PackageOptions;
     use crate::platform::fixture::{Handed, in_memory};

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use http::HeaderValue;
 use plimsoll_cluster::cluster::ClusterOptions;
 use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_wire::peer::v1::RosterEntry;
 
 use crate::forges::github::GithubOptions;
 use crate::http::access::BearerToken;
+use crate::http::cors::CorsOrigins;
 use crate::http::rate_limits::Rate;
 use crate::packages::PackageOptions;
 
@@ -57,15 +57,4 @@ pub struct NodeOptions {
     pub connections_max: usize,
     /// How long requests may take to finish once the node stops.
     pub shutdown_grace: Duration,
-}
-
-/// Which origins' pages may call the API from a browser.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CorsOrigins {
-    /// Only those of the node's own.
-    None,
-    /// All.
-    Any,
-    /// These.
-    Listed(Vec<HeaderValue>),
 }

@@ -6,6 +6,7 @@ pub(crate) mod expiry;
 pub(crate) mod file_quota;
 pub(crate) mod manifest;
 mod options;
+pub(crate) mod package_index;
 pub(crate) mod routes;
 pub(crate) mod settings;
 pub(crate) mod upload_joins;

@@ -4,21 +4,18 @@
 //! [`Platform`] of its own making. The runtime's timers are not here: a simulated runtime simulates them.
 
 use std::fmt;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A storage that all members share.
 pub use object_store::ObjectStore;
-use plimsoll_cluster::cluster::ClusterError;
 pub use plimsoll_cluster::net::Security;
-use plimsoll_cluster::net::tls::Tls;
 pub use plimsoll_cluster::net::{Connecting, Connector, Listener, Network, Stream, Tcp};
 use plimsoll_domain::timestamp::UnixNanos;
 pub use plimsoll_store::blobs::Blobs;
 /// The file system of package files, which a simulation replaces.
 pub use plimsoll_store::blobs::disk::BlobDisk;
-use plimsoll_store::directory::{self, Directory};
+use plimsoll_store::directory::Directory;
 /// A disk in memory that forgets what was not synced when it crashes: for simulations.
 pub use plimsoll_store::engine::memory::Memory;
 /// redb over pages of the simulation's own.
@@ -26,22 +23,10 @@ pub use plimsoll_store::engine::redb::{Redb, StorageBackend};
 pub use plimsoll_store::engine::{Engine, EngineError, EngineOptions, Plane};
 use plimsoll_store::ledger::LedgerDisk;
 use plimsoll_store::options::{FreeBytes, WallClock};
-use tokio::net::TcpListener;
 
-use crate::backup::restore_marks;
-use crate::config::Config;
-use crate::error::StartError;
-use crate::http::https::{Https, HttpsListener, Protocol};
+use crate::http::https::Https;
+pub use crate::http::server::DateHeader;
 pub use crate::tasks::writer::{SimulatedSync, Writing};
-
-/// Whether answers carry a `date`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DateHeader {
-    /// They do; the HTTP library reads it from the operating system's clock itself.
-    OfTheSystem,
-    /// They do not: what simulated time needs.
-    Absent,
-}
 
 /// The disk of the ledger.
 #[derive(Clone)]
@@ -120,75 +105,6 @@ impl fmt::Debug for Platform {
     }
 }
 
-impl Platform {
-    /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
-    pub async fn real(config: &Config) -> Result<Self, StartError> {
-        let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
-        restore_marks::refuse_unfinished(&config.data_dir)?;
-        let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
-        let listener = listen(config.listen).await?;
-        let https = match (&config.https_cert, &config.https_key) {
-            (Some(certificate), Some(key)) => Some(Arc::new(Https::open(certificate.clone(), key.clone())?)),
-            _ => None,
-        };
-        let listener: Box<dyn Listener> = match https.clone() {
-            Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http1 }),
-            None => listener,
-        };
-        // The node accepts transitions even if its ledger cannot be opened.
-        let ledger = directory
-            .open_ledger()
-            .inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger"));
-        let seed = getrandom::u64().map_err(|_| StartError::Entropy)?;
-        let path = directory.path().to_path_buf();
-        let blobs = Blobs::open(&path.join("blobs"))
-            .inspect_err(|error| tracing::error!(%error, "this node cannot store files of packages"));
-        let is_drill = restore_marks::is_drill(&config.data_dir);
-        if is_drill {
-            tracing::warn!(
-                "this is a drill: the node runs alone, and does not push, post webhooks, build or use a bucket"
-            );
-        }
-        let peers = if is_drill { None } else { network(config).await? };
-        let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
-        Ok(Self {
-            wall_clock: Arc::new(system_time),
-            seed,
-            engine,
-            ledger: ledger.ok().map(LedgerStorage::over),
-            blobs: blobs.ok(),
-            bucket: bucket.filter(|_| !is_drill),
-            free_bytes: Arc::new(move || directory::free_bytes(&path)),
-            writing: Writing::Threads,
-            listener,
-            file_sending: None,
-            https,
-            date_header: DateHeader::OfTheSystem,
-            log_lines_lost: Arc::new(|| 0),
-            peers,
-            github: (!is_drill).then(|| Arc::new(Tcp) as _),
-            directory: Some(directory),
-        })
-    }
-}
-
-/// TCP, at the address of the configuration; `None` where it has none.
-pub(crate) async fn network(config: &Config) -> Result<Option<Network>, StartError> {
-    let Some(address) = config.peer_listen else { return Ok(None) };
-    let security = match &config.tls {
-        Some(folder) => Security::Tls(Tls::open(folder, Arc::new(system_time))?),
-        None => Security::Plain,
-    };
-    if !security.allows(address) {
-        return Err(ClusterError::Unprotected { address }.into());
-    }
-    Ok(Some(Network { listener: listen(address).await?, connector: Arc::new(Tcp), security }))
-}
-
-pub(crate) async fn listen(address: SocketAddr) -> Result<Box<dyn Listener>, StartError> {
-    Ok(Box::new(TcpListener::bind(address).await.map_err(|source| StartError::Listen { address, source })?))
-}
-
 /// The system's clock, clamped to the years 1970 to 2554.
 #[must_use]
 pub fn system_time() -> UnixNanos {
@@ -199,6 +115,7 @@ pub fn system_time() -> UnixNanos {
 #[cfg(test)]
 pub(crate) mod fixture {
     use std::io;
+    use std::net::SocketAddr;
 
     use plimsoll_cluster::net::Connecting;
     use tokio::io::DuplexStream;

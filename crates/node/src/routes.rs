@@ -14,8 +14,8 @@ use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::openapi::tagged;
-use crate::app::App;
-use crate::config::CorsOrigins;
+use crate::http::app::App;
+use crate::http::cors::CorsOrigins;
 use crate::http::error::ApiError;
 use crate::http::middleware::{self, Api, Shortcuts};
 use crate::http::{cors, probes};

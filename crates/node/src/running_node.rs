@@ -13,13 +13,13 @@ use plimsoll_store::format::Format;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
+use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
-use crate::error::StopError;
 use crate::http::access::{Access, BearerToken};
 use crate::http::https::Https;
-use crate::tasks::background::Background;
 use crate::tasks::connections::ServerTask;
-use crate::tasks::ledger::LedgerTasks;
+use crate::tasks::error::StopError;
+use crate::tasks::supervisor::Background;
 use crate::tasks::writer::WriterTask;
 
 /// A node that serves. Dropping it stops it without waiting; [`RunningNode::stop`] waits.

@@ -7,8 +7,8 @@
 //! | [`background`] | purging, expiry, replication and garbage collection of files, GitHub polling, fetches of repositories, certificate reloads, the disk watchdog |
 //! | [`connections`] | the HTTP server, which owns a task for each connection |
 
-pub(crate) mod background;
 pub(crate) mod connections;
+pub(crate) mod error;
 pub(crate) mod leader;
-pub(crate) mod ledger;
+pub(crate) mod supervisor;
 pub(crate) mod writer;

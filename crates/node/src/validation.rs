@@ -18,13 +18,11 @@ pub(crate) mod ingest;
 pub(crate) mod leader;
 pub(crate) mod logs;
 pub(crate) mod metrics;
-mod node_setup;
 pub(crate) mod options;
 mod project_list;
 pub(crate) mod queue_handle;
 pub(crate) mod queue_in_path;
 pub(crate) mod queues;
-mod real_setup;
 mod results;
 pub(crate) mod routes;
 mod runner;
@@ -36,8 +34,10 @@ pub(crate) mod verdicts;
 pub(crate) mod views;
 pub(crate) mod worker_protocol;
 
-pub use node_setup::ValidationSetup;
-pub use options::ValidationOptions;
 pub use runner::{Build, RunStatus, Runner, RunnerError};
 pub use runners::fake::FakeRunner;
 pub use setup::{QueueSettings, QueueSetup};
+
+// These were released under this path. They also carry the settings of other products, so they are defined above all of them.
+pub use crate::config::validation_options::ValidationOptions;
+pub use crate::setup::ValidationSetup;

@@ -22,7 +22,6 @@ pub(crate) mod merge_times;
 pub(crate) mod metrics;
 mod not_found;
 mod origin;
-mod package_index;
 mod report;
 pub(crate) mod reported_merges;
 mod rollout;

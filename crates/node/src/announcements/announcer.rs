@@ -21,9 +21,9 @@ use tokio::time::sleep;
 use super::commenter::{Commenter, Writes};
 use super::rollout::Context;
 use super::webhook_event;
-use crate::app::App;
 use crate::environments::order::short_name;
 use crate::forges::comments::Comments;
+use crate::http::app::App;
 use crate::http::remote_server::Dialer;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 

@@ -12,9 +12,9 @@ use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::LedgerError;
 use tokio::time::{Instant, sleep};
 
-use crate::app::App;
 use crate::environments::order::repository_of;
 use crate::environments::view::Environments;
+use crate::http::app::App;
 use crate::reports::sources::SourceHealth;
 use crate::repositories::followed::Followed;
 use crate::whereabouts::comparison::Comparer;

@@ -25,8 +25,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::last_backup;
-use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfBackup, OfBackupReport};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};

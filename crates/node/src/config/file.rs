@@ -4,10 +4,10 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::setting::{Setting, TOKENS};
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::http::access::{BearerToken, Scopes, TokenRule};
+use crate::settings::{Setting, TOKENS};
 use crate::{environments, repositories, validation};
 
 /// The parts of a file that can be read only when the API tokens are known.

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 
-use super::setting::{REPOSITORY, variable_of};
 use super::settings::SETTINGS;
+use super::validation_options::ValidationOptions;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::http::access::only_tenant;
 use crate::packages::PackageOptions;
-use crate::validation::{self, ValidationOptions};
-use crate::{environments, repositories};
+use crate::settings::{REPOSITORY, variable_of};
+use crate::{environments, repositories, validation};
 
 /// The sources of settings. They have secrets, so they cannot be printed.
 #[derive(Clone, Default)]
@@ -78,7 +78,7 @@ impl Config {
         if let Some(table) = &deferred.validation {
             let inherited =
                 validation::settings::Inherited { tenant: only_tenant(&self.tokens), github_api: &self.github.api };
-            validation::settings::apply(table, &inherited, &mut self.validation)
+            (self.validation.queues, self.validation.webhooks) = validation::settings::parse(table, &inherited)
                 .map_err(|rule| invalid(validation::settings::KEY, rule))?;
         }
         if let Some(list) = &deferred.repositories {

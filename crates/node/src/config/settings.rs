@@ -2,13 +2,14 @@
 
 mod access;
 mod clients;
+mod cluster;
 mod limits;
 mod process;
 mod storage;
 
-use super::setting::Setting;
 use crate::forges::{self, github};
-use crate::{cluster, packages, repositories};
+use crate::settings::Setting;
+use crate::{packages, repositories};
 
 /// Settings about one subject.
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +26,7 @@ pub const SETTING_GROUPS: &[SettingGroup] = &[
     SettingGroup { heading: "Storage", settings: storage::SETTINGS },
     SettingGroup { heading: "Clients and TLS", settings: clients::SETTINGS },
     SettingGroup { heading: "API tokens and access", settings: access::SETTINGS },
-    SettingGroup { heading: "Cluster", settings: cluster::settings::SETTINGS },
+    SettingGroup { heading: "Cluster", settings: cluster::SETTINGS },
     SettingGroup { heading: "Packages", settings: packages::settings::SETTINGS },
     SettingGroup { heading: "Repositories", settings: repositories::settings::SETTINGS },
     SettingGroup { heading: "GitHub", settings: github::settings::SETTINGS },

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use super::view::View;
 use super::visit::Visit;
-use crate::app::stopped;
+use crate::http::app::stopped;
 use crate::http::concurrency_limits::Permit;
 use crate::http::response::event_stream;
 use crate::metrics::Open;

@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicU32;
 use axum::Router;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
 use crate::http::access::Access;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 
 pub(super) struct Console {

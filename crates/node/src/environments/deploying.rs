@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::reported_commit::{ReportedCommit, candidates, why_unlinked};
 use super::reported_image::{Link, link};
 use super::view::Environments;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::ledger::Writing;
 use crate::reports::backlog::{Sender, Submitted, with_quorum};

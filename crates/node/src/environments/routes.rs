@@ -13,7 +13,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::deploying::Deploying;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfDeployment, OfEnvironmentWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, parameters, prefers_async};

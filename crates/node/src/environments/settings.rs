@@ -10,8 +10,8 @@ use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::whereabouts::RepositoryName;
 use toml::Value;
 
-use crate::config::fields::{Fields, each, tables};
 use crate::http::remote_server::Url;
+use crate::settings::fields::{Fields, each, tables};
 
 /// The key of the tables.
 pub(crate) const KEY: &str = "environments";

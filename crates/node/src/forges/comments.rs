@@ -15,11 +15,11 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
 use super::listing::{Listing, PageCache};
-use crate::app::App;
 use crate::forge_api::api::Api;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::rate_limited::{Found, PollError, RateLimitedClient};
+use crate::http::app::App;
 use crate::http::remote_server::Dialer;
 use crate::http::secret::Secret;
 

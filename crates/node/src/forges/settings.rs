@@ -1,7 +1,7 @@
 //! Settings of the webhooks of GitLab and Gitea.
 
 use super::github::secrets;
-use crate::config::setting::Setting;
+use crate::settings::Setting;
 
 pub(crate) const SETTINGS: &[Setting] = &[
     Setting {

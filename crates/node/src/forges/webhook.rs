@@ -18,8 +18,8 @@ use tokio::time::timeout;
 
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
 use super::report::{Check, Report};
-use crate::app::App;
 use crate::forge_api::forge::Forge;
+use crate::http::app::App;
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, check_media_type, parameters, read_up_to};

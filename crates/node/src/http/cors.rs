@@ -12,7 +12,17 @@ use tower_http::cors::{AllowOrigin, CorsLayer};
 use super::extract::PREFER;
 use super::freshness::{REGIONS_MISSING, STALENESS_MS};
 use super::response::{NODE, REQUEST_ID};
-use crate::config::CorsOrigins;
+
+/// Which origins' pages may call the API from a browser.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CorsOrigins {
+    /// Only those of the node's own.
+    None,
+    /// All.
+    Any,
+    /// These.
+    Listed(Vec<HeaderValue>),
+}
 
 /// How long a browser may remember what it is allowed.
 const AGE_MAX: Duration = Duration::from_secs(3_600);

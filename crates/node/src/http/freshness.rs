@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use plimsoll_cluster::status::Freshness;
 
-use crate::app::App;
+use crate::http::app::App;
 
 /// The response includes everything that any member had this many milliseconds ago.
 pub(crate) const STALENESS_MS: HeaderName = HeaderName::from_static("plimsoll-staleness-ms");

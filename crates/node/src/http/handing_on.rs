@@ -12,7 +12,7 @@ use super::access::Scope;
 use super::error::ApiError;
 use super::extract::read_up_to;
 use super::response::NODE;
-use crate::app::App;
+use crate::http::app::App;
 
 /// Whether this node cannot store a write to the ledger, and another member may.
 pub(crate) fn is_needed(app: &App) -> bool {

@@ -14,11 +14,10 @@ use std::time::Duration;
 
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
+use plimsoll_cluster::net::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::{self, Instant, Sleep};
-
-use crate::platform::Stream;
 
 /// How long a new connection may take to send the head of its first request.
 const FIRST_HEAD_MAX: Duration = Duration::from_secs(10);

@@ -27,7 +27,7 @@ use super::extract::{
 };
 use super::freshness::STALENESS_MS;
 use super::response::{APPLICATION_JSON, CACHE_CONTROL};
-use crate::app::App;
+use crate::http::app::App;
 
 pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 

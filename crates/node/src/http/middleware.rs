@@ -38,7 +38,7 @@ use super::idle_connections::Activity;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
 use super::{cors, handing_on, probes, unread_body};
-use crate::app::App;
+use crate::http::app::App;
 use crate::metrics::RequestMetrics;
 
 const CLOSE: HeaderValue = HeaderValue::from_static("close");

@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 use super::error::{ApiError, kind_of};
 use super::handing_on;
 use super::response::json;
-use crate::app::App;
+use crate::http::app::App;
 
 /// The media type of Prometheus' text format.
 const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -195,7 +195,7 @@ fn clock_trouble(app: &App) -> Option<String> {
 )]
 async fn metrics(app: App, headers: HeaderMap) -> Result<Response, ApiError> {
     app.access.authorize_metrics(&headers)?;
-    let text = crate::metrics::page::render(&app).await;
+    let text = crate::metrics_page::render(&app).await;
     Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
 }
 

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use super::access::Scope;
 use super::body_memory::BodyReservation;
 use super::extract::announced_bytes;
-use crate::app::{App, stopped};
+use crate::http::app::{App, stopped};
 
 /// More than a request of `plimsoll import`.
 const BYTES_MAX: usize = 8 << 20;

@@ -13,13 +13,13 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use plimsoll_cluster::net::{Listener, Stream};
 use tokio::time;
 
 use super::idle_connections::{Activity, MonitoredStream};
 use super::middleware::Api;
 use super::probes;
-use crate::app::{App, stopped};
-use crate::platform::{DateHeader, Listener, Stream};
+use crate::http::app::{App, stopped};
 use crate::tasks::connections::{Connections, Slot};
 
 /// Bytes of a connection's read buffer, which a head has to fit into: the longest URI and as much again for headers, or
@@ -28,6 +28,15 @@ const HEAD_BYTES_MAX: usize = 32 * 1024;
 
 /// The back-off after a failed accept, mostly for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+/// Whether answers carry a `date`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DateHeader {
+    /// They do; the HTTP library reads it from the operating system's clock itself.
+    OfTheSystem,
+    /// They do not: what simulated time needs.
+    Absent,
+}
 
 /// What serves the connections of a node.
 pub(crate) struct Server {

@@ -15,7 +15,7 @@ use super::extract::matches_none;
 use super::freshness::STALENESS_MS;
 use super::ledger::{Reading, optional_header, to_json};
 use super::response::CACHE_CONTROL;
-use crate::app::App;
+use crate::http::app::App;
 
 pub(crate) struct TaggedReading {
     reading: Reading,

@@ -17,9 +17,9 @@ use tokio::time;
 
 use super::middleware::Api;
 use super::server::{Server, serve};
-use crate::app::App;
-use crate::app::Inner;
-use crate::config::CorsOrigins;
+use crate::http::app::App;
+use crate::http::app::Inner;
+use crate::http::cors::CorsOrigins;
 use crate::platform::DateHeader;
 use crate::platform::fixture::Handed;
 use crate::routes::{ROUTES, api};

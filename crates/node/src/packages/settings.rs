@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::config::rules::number;
-use crate::config::setting::{MIB, Setting};
+use crate::settings::rules::number;
+use crate::settings::{MIB, Setting};
 
 pub(crate) const SETTINGS: &[Setting] = &[
     Setting {

@@ -3,7 +3,7 @@
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::SourceStatus;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::metrics::text_format::{counter, escaped, gauge};
 
 pub(crate) fn render(app: &App, text: &mut String) {

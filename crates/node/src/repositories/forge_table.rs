@@ -7,12 +7,12 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use toml::Value;
 
 use super::RepositorySettings;
-use super::options::{GitOptions, is_path};
-use crate::config::fields::Fields;
-use crate::config::rules::path;
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
+use crate::settings::fields::Fields;
+use crate::settings::git::{GitOptions, is_path};
+use crate::settings::rules::path;
 use crate::validation::QueueSettings;
 
 /// Each pattern can cost a request in every poll.

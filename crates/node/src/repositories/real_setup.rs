@@ -9,18 +9,22 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_scm::{GitUpstream, Upstream, clone_at};
 
 use super::forge_table;
-use super::options::{GitOptions, RepositoryOptions, is_path};
+use super::options::RepositoryOptions;
 use super::setup::{RepositorySettings, RepositorySetup};
-use crate::validation::ValidationOptions;
+use crate::settings::git::{GitOptions, is_path};
 use crate::validation::options::QueueOptions;
 
 /// The repositories with their mirrors in `mirrors`. Without that folder, as in a drill, none is fetched.
-pub(crate) async fn repositories(options: &ValidationOptions, mirrors: Option<&Path>) -> Vec<RepositorySetup> {
+pub(crate) async fn repositories(
+    configured: &[RepositoryOptions],
+    queues: &[QueueOptions],
+    mirrors: Option<&Path>,
+) -> Vec<RepositorySetup> {
     let mut entries = Vec::new();
-    for entry in &options.repositories {
+    for entry in configured {
         entries.push(completed(entry.clone()).await);
     }
-    entries.extend(options.queues.iter().map(of_queue));
+    entries.extend(queues.iter().map(of_queue));
     // Entries with one mirror share an upstream, so that they do not fetch into it at the same time.
     let mut upstreams = BTreeMap::<String, Arc<dyn Upstream>>::new();
     let setup = |RepositoryOptions { settings, git }| {
@@ -91,7 +95,7 @@ mod tests {
     async fn real(text: &str, mirrors: Option<&str>) -> Vec<RepositorySetup> {
         let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
         let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
-        repositories(&config.validation, mirrors.map(Path::new)).await
+        repositories(&config.validation.repositories, &config.validation.queues, mirrors.map(Path::new)).await
     }
 
     #[test]

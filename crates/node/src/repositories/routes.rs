@@ -9,8 +9,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::followed::{Followed, Status};
-use crate::app::App;
 use crate::http::access::Scope;
+use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::Query;

@@ -6,11 +6,12 @@ use plimsoll_domain::id::TenantId;
 use toml::Value;
 
 use super::forge_table;
-use super::options::{GitOptions, RepositoryOptions, is_path};
+use super::options::RepositoryOptions;
 use super::setup::RepositorySettings;
-use crate::config::fields::{Fields, each, tables};
-use crate::config::rules::path;
-use crate::config::setting::{REPOSITORY, Setting};
+use crate::settings::fields::{Fields, each, tables};
+use crate::settings::git::{GitOptions, is_path};
+use crate::settings::rules::path;
+use crate::settings::{REPOSITORY, Setting};
 use crate::validation::settings::{DAY_S, git_names};
 
 /// The key of the tables.

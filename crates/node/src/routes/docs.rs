@@ -15,7 +15,7 @@ use http::{HeaderValue, header};
 use plimsoll_wire::problem::Kind;
 use utoipa_swagger_ui::Config;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 
 /// Swagger UI sets styles in its elements and draws with images it carries inline.

@@ -9,7 +9,7 @@ use utoipa::openapi::{OpenApi, RefOr, Schema, Type};
 use utoipa::{Modify, OpenApi as _};
 use utoipa_axum::router::OpenApiRouter;
 
-use crate::app::App;
+use crate::http::app::App;
 
 pub(super) fn base() -> OpenApi {
     Base::openapi()

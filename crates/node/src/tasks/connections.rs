@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time;
 
-use crate::error::StopError;
+use super::error::StopError;
 
 /// The number of extra slots for probes.
 const PROBING_MAX: usize = 16;

@@ -10,7 +10,7 @@ use plimsoll_store::projection::Writer;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::error::StopError;
+use super::error::StopError;
 
 /// Waits as long as a simulated disk takes for a sync.
 pub type SimulatedSync = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;

@@ -19,7 +19,7 @@ use utoipa_axum::routes;
 use super::error::QueueError;
 use super::queue_handle::QueueHandle;
 use super::worker_protocol::NamedAttempt;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::parameters;
 

@@ -9,15 +9,15 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{CHECKS_MAX, Label, QueueName, SLOTS_MAX};
 use toml::Value;
 
+use super::QueueSettings;
 use super::leader::webhooks::{DEPLOYED, VALIDATION_EVENTS, WebhookOptions};
 use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
-use super::{QueueSettings, ValidationOptions};
-use crate::config::fields::{Fields, each};
-use crate::config::rules::path;
 use crate::forge_api::address::ApiAddress;
 use crate::http::remote_server::Url;
-use crate::repositories::options::GitOptions;
+use crate::settings::fields::{Fields, each};
+use crate::settings::git::GitOptions;
+use crate::settings::rules::path;
 
 /// The key of the table.
 pub(crate) const KEY: &str = "validation";
@@ -54,12 +54,16 @@ pub(crate) struct Inherited<'a> {
     pub(crate) github_api: &'a ApiAddress,
 }
 
-/// Reads the table into `options`.
-pub(crate) fn apply(table: &Value, inherited: &Inherited<'_>, options: &mut ValidationOptions) -> Result<(), String> {
+/// Reads the table.
+pub(crate) fn parse(
+    table: &Value,
+    inherited: &Inherited<'_>,
+) -> Result<(Vec<QueueOptions>, Vec<WebhookOptions>), String> {
     let fields = Fields::new(table, &["queues", "webhooks"])?;
-    options.queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
-    options.webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
-    conflicts::check(&options.queues, &options.webhooks)
+    let queues = each("queue", fields.tables("queues", QUEUES_MAX)?, |table| queue(table, inherited))?;
+    let webhooks = each("webhook", fields.tables("webhooks", WEBHOOKS_MAX)?, webhook)?;
+    conflicts::check(&queues, &webhooks)?;
+    Ok((queues, webhooks))
 }
 
 fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, String> {

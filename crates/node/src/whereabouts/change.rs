@@ -8,7 +8,7 @@ use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, Re
 use plimsoll_store::ledger::LedgerError;
 
 use super::lookup::Lookup;
-use super::package_index::Source;
+use crate::packages::package_index::Source;
 use crate::repositories::followed::Followed;
 
 /// The change that an answer is about.

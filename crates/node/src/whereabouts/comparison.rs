@@ -11,9 +11,9 @@ use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
 use thiserror::Error;
 
 use super::evidence::{doubt, evidence, undone_revert};
-use super::package_index::Source;
 use super::reported_merges::{LedgerMerges, with_changes};
 use super::verdict::validation;
+use crate::packages::package_index::Source;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
 

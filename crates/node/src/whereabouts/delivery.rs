@@ -16,11 +16,11 @@ use tokio::task::yield_now;
 use super::change::Change;
 use super::landing::{Landing, project_validation};
 use super::lookup::Lookup;
-use super::package_index::Source;
 use super::report::{Need, Report};
 use super::trail::{Trail, miss_if_newer};
 use super::verdict::Validation;
 use crate::environments::order::short_name;
+use crate::packages::package_index::Source;
 
 /// The most packages that are shown: of each name the first that contains the change.
 const PACKAGES_MAX: usize = 100;

@@ -17,8 +17,8 @@ use plimsoll_store::projection::{Projections, Whole};
 use thiserror::Error;
 use tokio::time::Instant;
 
-use super::package_index::PackageIndex;
 use crate::environments::view::Environments;
+use crate::packages::package_index::PackageIndex;
 use crate::projections::artifact_index::{ArtifactIndex, IndexError};
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::{Followed, View, WAIT_MAX};

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::comparison::Comparer;
 use super::merge_times::Arrivals;
 use super::sides::{Side, Sides};
-use crate::app::App;
+use crate::http::app::App;
 use crate::metrics::text_format::{escaped, gauge};
 
 /// The most environments of a tenant that get series. Clients choose the names, and may make one for each pull request.

@@ -12,7 +12,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{any_text, parameters};
 use crate::http::page::Limit;

@@ -10,7 +10,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, TenantReader, parameters};

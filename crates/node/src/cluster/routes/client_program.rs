@@ -13,7 +13,7 @@ use http::StatusCode;
 use http::request::Parts;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfClientProgram;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, matches_none, parameters};

@@ -19,8 +19,8 @@ use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use crate::app::{App, stopped};
 use crate::http::access::Caller;
+use crate::http::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfEvents;
 use crate::http::error::ApiError;

@@ -6,7 +6,7 @@ use plimsoll_cluster::consensus::{FormError, LedgerState, RecoverError, SubmitEr
 use plimsoll_wire::http::v1::{LedgerFormed, LedgerVerification};
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfForming, OfLedgerRead, OfRecovery};
 use crate::http::error::{ApiError, OPERATOR_RETRY};
 use crate::http::extract::{NoQuery, Operator};

@@ -13,8 +13,8 @@ use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerStatus, 
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
-use crate::app::App;
 use crate::forges::github::GithubOptions;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Operator, any_text, parameters};

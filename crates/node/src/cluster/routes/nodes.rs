@@ -6,7 +6,7 @@ use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
 
 use super::members::member;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader};

@@ -1,7 +1,9 @@
 //! Settings of API tokens and anonymous access.
 
-use crate::config::rules::anonymous;
-use crate::config::setting::{Setting, TOKENS};
+use plimsoll_domain::id::TenantId;
+
+use crate::config::AnonRead;
+use crate::settings::{Setting, TOKENS};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -43,3 +45,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         set: |config, text| anonymous(text).map(|tenant| config.anon_projections = tenant),
     },
 ];
+
+/// The tenant that requests without a token may read.
+fn anonymous(text: &str) -> Result<AnonRead, String> {
+    match text {
+        "false" => Ok(AnonRead::Nothing),
+        "true" => Ok(AnonRead::OnlyTenant),
+        tenant => TenantId::parse(tenant).map(AnonRead::Tenant).map_err(|rule| rule.to_string()),
+    }
+}

@@ -2,8 +2,11 @@
 
 use std::net::SocketAddr;
 
-use crate::config::rules::{origins, path};
-use crate::config::setting::Setting;
+use http::HeaderValue;
+
+use crate::http::cors::CorsOrigins;
+use crate::settings::Setting;
+use crate::settings::rules::path;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -58,3 +61,26 @@ pub(super) const SETTINGS: &[Setting] = &[
         set: |config, text| origins(text).map(|origins| config.cors_origins = origins),
     },
 ];
+
+fn origins(text: &str) -> Result<CorsOrigins, String> {
+    let origins: Vec<&str> = text.split(',').map(str::trim).filter(|origin| !origin.is_empty()).collect();
+    match origins.as_slice() {
+        [] => Ok(CorsOrigins::None),
+        ["*"] => Ok(CorsOrigins::Any),
+        origins => Ok(CorsOrigins::Listed(origins.iter().map(|text| origin(text)).collect::<Result<_, _>>()?)),
+    }
+}
+
+/// An origin as a browser writes it: scheme, host, and the port if it is not the scheme's; all in small letters.
+fn origin(text: &str) -> Result<HeaderValue, String> {
+    let small = text.to_ascii_lowercase();
+    let usual = if small.starts_with("https:") { ":443" } else { ":80" };
+    let text = small.strip_suffix(usual).unwrap_or(&small);
+    let host = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
+    let is_host =
+        |host: &str| !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic() && !b"/?#@*".contains(&byte));
+    match HeaderValue::from_str(text) {
+        Ok(value) if host.is_some_and(is_host) => Ok(value),
+        _ => Err(format!("{text:?} must be http:// or https://, a host, and a port where it is not the usual one")),
+    }
+}

@@ -1,7 +1,7 @@
 //! Settings of the limits of clients and tenants.
 
-use crate::config::rules::{number, number_u32};
-use crate::config::setting::{MIB, Setting};
+use crate::settings::rules::{number, number_u32};
+use crate::settings::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

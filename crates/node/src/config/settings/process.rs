@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::config::rules::number;
-use crate::config::setting::Setting;
+use crate::settings::Setting;
+use crate::settings::rules::number;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::config::rules::{number, path};
-use crate::config::setting::{MIB, Setting};
+use crate::settings::rules::{number, path};
+use crate::settings::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -15,8 +15,8 @@ use similar::{ChangeTag, TextDiff};
 
 use super::directive::{DirectivePath, active};
 use super::revisions::named;
-use crate::app::App;
 use crate::directives::comparison_cache::CachedComparison;
+use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, accepted, any_text, parameters};

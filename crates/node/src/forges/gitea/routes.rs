@@ -8,10 +8,10 @@ use utoipa_axum::routes;
 
 use super::pulls::PullRequestEvent;
 use super::statuses::StatusEvent;
-use crate::app::App;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
+use crate::http::app::App;
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::ApiAddress;
-use crate::config::rules::number;
-use crate::config::setting::Setting;
 use crate::forges::github::{self};
+use crate::settings::Setting;
+use crate::settings::rules::number;
 
 pub(crate) const SETTINGS: &[Setting] = &[
     Setting {

@@ -4,8 +4,8 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 
-use crate::app::App;
 use crate::http::access::{Caller, Scope};
+use crate::http::app::App;
 use crate::http::error::ApiError;
 
 /// A caller who may read projections, which can be open to clients without a token.

@@ -24,7 +24,7 @@ use self::ranges::{Part, part_of};
 use super::files::{FilePath, read_file};
 use super::incoming_bytes::blobs_of;
 use super::package::{IdOrDigest, read_package};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfDownload, OfManifest};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, any_text, parameters};

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::form::{self, Form, in_time};
 use super::incoming_bytes::{blobs_of, check_quota, commit_blob, store};
 use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{

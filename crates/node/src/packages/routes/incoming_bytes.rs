@@ -10,7 +10,7 @@ use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::ledger::{Writing, ledger_of};
 use crate::packages::file_quota::Reservation;

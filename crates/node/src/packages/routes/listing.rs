@@ -7,7 +7,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
 use super::package::shown;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Parameters, Query, Texts, any_text, parameters, time};

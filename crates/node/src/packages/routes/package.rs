@@ -15,7 +15,7 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, any_text, parameters, read_optional};

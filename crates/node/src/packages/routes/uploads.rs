@@ -21,8 +21,8 @@ use tokio::time::timeout;
 
 use super::incoming_bytes::{PIECE_TIME_MAX, blobs_of, check_quota, commit_blob, slow_body, store};
 use super::package::event_of;
-use crate::app::App;
 use crate::http::access::Scope;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfUpload, OfUploadRead};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters, read_optional};

@@ -12,7 +12,7 @@ use plimsoll_store::error::WriteError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 
 /// Counts the outcome of a write in the metrics, and converts its error.

@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep_until};
 
 use self::group::{Answers, GroupSender, Sent, problem_line};
 use self::lines::Lines;
-use crate::app::{App, stopped};
+use crate::http::app::{App, stopped};
 use crate::http::body_memory::BodyReservation;
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfBatch;

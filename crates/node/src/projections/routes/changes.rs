@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::listing::Prefix;
 use super::reader_progress::ReaderProgress;
-use crate::app::{App, stopped};
+use crate::http::app::{App, stopped};
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfChanges;
 use crate::http::error::ApiError;

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 use super::accepted_write::updated_at;
 use super::artifact_path::ArtifactPath;
 use super::position::AtLeast;
-use crate::app::{App, stopped};
 use crate::http::access::Caller;
+use crate::http::app::{App, stopped};
 use crate::http::documented_problems::OfCursor;
 use crate::http::error::ApiError;
 use crate::http::extract::{

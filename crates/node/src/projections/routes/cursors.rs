@@ -11,7 +11,7 @@ use plimsoll_wire::http::v1::{CursorsAnswer, CursorsRequest, TokenAndTime};
 
 use super::accepted_write::updated_at;
 use super::position::{AtLeast, PreferWait};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfCursors;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{ProjectionReader, Query, from_json, read_whole};

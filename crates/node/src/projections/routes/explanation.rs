@@ -9,8 +9,8 @@ use plimsoll_store::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToken, ProducedRef, RefReason, Said};
 
 use super::artifact_path::ArtifactPath;
-use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::app::App;
 use crate::http::documented_problems::OfArtifact;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader};

@@ -8,8 +8,8 @@ use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
 
 use super::accepted_write::updated_at;
 use super::position::{AtLeast, PreferWait};
-use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfListing, OfProjectionList};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, any_text, parameters};

@@ -16,8 +16,8 @@ use utoipa::IntoParams;
 use utoipa::openapi::ObjectBuilder;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 
-use crate::app::{App, stopped};
 use crate::http::access::Caller;
+use crate::http::app::{App, stopped};
 use crate::http::error::ApiError;
 use crate::http::extract::{Wait, parameters, preferred_wait};
 use crate::http::ledger::optional_header;

@@ -11,7 +11,7 @@ use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Position};
 use plimsoll_wire::problem::Kind;
 
 use super::position::{Origin, gone};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 
 pub(super) struct ReaderProgress {

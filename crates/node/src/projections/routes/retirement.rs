@@ -11,8 +11,8 @@ use plimsoll_wire::http::v1::{self, RetirementPage};
 
 use super::accepted_write;
 use super::artifact_path::ArtifactPath;
-use crate::app::App;
 use crate::http::access::Caller;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfListing, OfRetirement};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, TenantReader, expectation, parameters, path, time};

@@ -6,8 +6,6 @@
 use std::iter;
 use std::time::Duration;
 
-use crate::app::App;
-use crate::http::error::ApiError;
 use plimsoll_cluster::projection::read_repair::Asked;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::planted::{self, Bug};
@@ -16,6 +14,9 @@ use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::{Outcome, Post};
 use plimsoll_wire::peer::v1::REFS_MAX;
 use plimsoll_wire::problem::Kind;
+
+use crate::http::app::App;
+use crate::http::error::ApiError;
 
 /// When a member that was silent may answer again.
 const RETRY: Duration = Duration::from_secs(1);

@@ -29,12 +29,12 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tower::ServiceExt;
 
-use crate::app::{App, Inner, RequestState};
-use crate::config::CorsOrigins;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
 use crate::forges::options::WebhookSecrets;
 use crate::http::access::{Access, BearerToken};
+use crate::http::app::{App, Inner, RequestState};
+use crate::http::cors::CorsOrigins;
 use crate::http::rate_limits::{Rate, RateLimits};
 use crate::metrics::Metrics;
 use crate::packages::PackageOptions;

@@ -8,7 +8,7 @@ use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
 use super::{accepted_write, submitting};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfTransition;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};

@@ -12,7 +12,7 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::{ForProject, QueuePath, SOURCE_RETRY};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{Query, any_text, parameters};

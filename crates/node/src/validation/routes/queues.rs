@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
 use super::{ForProject, QueuePath};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, read_optional};

@@ -13,7 +13,7 @@ use plimsoll_wire::problem::Kind;
 
 use super::QueuePath;
 use super::commits::find_commit;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfVerdict;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;

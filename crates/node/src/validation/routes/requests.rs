@@ -7,7 +7,7 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, QueuePath, RequestPath};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, parameters};

@@ -12,7 +12,7 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, QueuePath};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfWorker;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Wait, preferred_wait};

@@ -16,7 +16,7 @@ use tower::util::BoxCloneSyncService;
 use super::proto::DESCRIPTORS;
 use super::proto::stovepipe_server::StovepipeServer;
 use super::service::StovepipeService;
-use crate::app::App;
+use crate::http::app::App;
 
 /// A request has little more than the name of a queue and a URI. It is read before its token is checked.
 pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 10;

@@ -1,6 +1,7 @@
 //! The gRPC server: accepts HTTP/2 connections up to a limit, closes idle ones, and shuts down gracefully.
 
 use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,8 +16,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::router::{CALL_TIME_MAX, Router};
-use crate::app::{App, stopped};
-use crate::error::StartError;
+use crate::http::app::{App, stopped};
 use crate::http::https::{HttpsListener, Protocol};
 use crate::platform::{Listener, Platform, Stream};
 use crate::tasks::connections::Connections;
@@ -49,8 +49,8 @@ pub(crate) struct GrpcServer {
 
 impl GrpcServer {
     /// Clients connect over TLS if there is a certificate.
-    pub(crate) fn new(listener: Box<dyn Listener>, platform: &Platform) -> Result<Self, StartError> {
-        let local_addr = listener.local_addr().map_err(StartError::Address)?;
+    pub(crate) fn new(listener: Box<dyn Listener>, platform: &Platform) -> io::Result<Self> {
+        let local_addr = listener.local_addr()?;
         let listener = match platform.https.clone() {
             Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http2 }),
             None => listener,

@@ -10,7 +10,7 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 
 use super::{Filter, ITEMS_MAX, WAIT_MAX};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::Query;

@@ -11,7 +11,7 @@ use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, Rollou
 use tokio::time::Instant;
 
 use super::{Filter, WAIT_MAX};
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters};

@@ -16,7 +16,7 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
-use crate::app::{App, stopped};
+use crate::http::app::{App, stopped};
 use crate::http::documented_problems::OfCompletion;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;

@@ -18,7 +18,7 @@ use plimsoll_store::projection::{Enqueued, Outcome, Post, Series};
 use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 
 use super::Line;
-use crate::app::App;
+use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::projections::routes::accepted_write::{self, FeedAcks};
 use crate::projections::routes::submitting;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use plimsoll_cluster::net::Listener;
 
-use super::leader::webhooks::Webhook;
-use super::setup::QueueSetup;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::options::WebhookSecrets;
 use crate::repositories::RepositorySetup;
+use crate::validation::QueueSetup;
+use crate::validation::leader::webhooks::Webhook;
 
 /// Post-merge validation at one node. All nodes of a cluster need the same queues.
 #[derive(Default)]

@@ -32,7 +32,7 @@ pub(crate) struct PackageIndex(std::sync::Mutex<BTreeMap<TenantId, Arc<Mutex<Bui
 
 /// The index of one tenant.
 #[derive(Default)]
-pub(super) struct Builds {
+pub(crate) struct Builds {
     by_id: BTreeMap<PackageId, Build>,
     /// Their packages may all have expired since.
     producers: BTreeSet<Producer>,
@@ -41,22 +41,22 @@ pub(super) struct Builds {
 }
 
 /// A package that was built from a commit.
-pub(super) struct Build {
-    pub(super) id: PackageId,
-    pub(super) name: PackageName,
-    pub(super) source: Source,
-    pub(super) created_by: Sequence,
+pub(crate) struct Build {
+    pub(crate) id: PackageId,
+    pub(crate) name: PackageName,
+    pub(crate) source: Source,
+    pub(crate) created_by: Sequence,
 }
 
 /// What the subject of a package or a deployment ends in.
-pub(super) enum Source {
+pub(crate) enum Source {
     Commit(CommitRef),
     Tag(TagRef),
 }
 
 impl Source {
     /// A tag is looked up for each answer. So one without a version, such as `nightly`, does not count: it moves.
-    pub(super) fn of(subject: &str) -> Option<Self> {
+    pub(crate) fn of(subject: &str) -> Option<Self> {
         let tag = || TagRef::parse(subject).filter(|named| has_version(&named.tag));
         CommitRef::at_end_of(subject).map(Self::Commit).or_else(|| tag().map(Self::Tag))
     }
@@ -77,7 +77,7 @@ impl PackageIndex {
     }
 
     /// The packages of a tenant as this node has them now.
-    pub(super) async fn read(
+    pub(crate) async fn read(
         &self,
         ledger: &Consensus,
         tenant: &TenantId,
@@ -102,7 +102,7 @@ impl PackageIndex {
 }
 
 impl Builds {
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Build> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Build> {
         self.by_id.values()
     }
 

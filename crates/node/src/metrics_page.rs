@@ -2,9 +2,9 @@
 
 use plimsoll_cluster::blobs::BlobStore;
 
-use super::Metrics;
-use crate::app::App;
 use crate::backup::last_backup;
+use crate::http::app::App;
+use crate::metrics::Metrics;
 use crate::{reports, repositories, whereabouts};
 
 pub(crate) async fn render(app: &App) -> String {

@@ -1,6 +1,10 @@
 //! One row of the table of settings: it gives the key, the variable, the flag and the text of the manual.
 
-use super::{Config, ConfigError, Origin, VARIABLE_PREFIX};
+pub(crate) mod fields;
+pub(crate) mod git;
+pub(crate) mod rules;
+
+use crate::config::{Config, ConfigError, Origin, VARIABLE_PREFIX};
 
 pub(crate) const MIB: u64 = 1 << 20;
 
@@ -57,19 +61,19 @@ impl Setting {
         [SEED, REPOSITORY].contains(&self.key)
     }
 
-    pub(super) fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+    pub(crate) fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
         (self.set)(config, text).map_err(|rule| self.broken(rule, origin))
     }
 
-    pub(super) fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
+    pub(crate) fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
         ConfigError::Invalid { setting: self.key, origin: origin.clone(), rule }
     }
 }
 
-pub(super) fn variable_of(key: &str) -> String {
+pub(crate) fn variable_of(key: &str) -> String {
     format!("{VARIABLE_PREFIX}{}", key.to_ascii_uppercase())
 }
 
-pub(super) fn flag_of(key: &str) -> String {
+pub(crate) fn flag_of(key: &str) -> String {
     key.replace('_', "-")
 }

@@ -15,8 +15,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use super::writer::Writing;
-use crate::platform::LedgerStorage;
+use crate::platform::{LedgerStorage, Writing};
 
 /// The tasks of the ledger. Dropping it ends the consensus, and the writer a moment later.
 #[derive(Debug)]

@@ -9,20 +9,21 @@ use plimsoll_cluster::net::Tcp;
 use plimsoll_dial::https::Https;
 use plimsoll_scm::{Git, Repository};
 
-use super::leader::webhooks::{Webhook, WebhookOptions};
-use super::node_setup::ValidationSetup;
-use super::options::{QueueOptions, RunnerOptions};
-use super::runner::Runner;
-use super::runners::fake::FakeRunner;
-use super::runners::github_actions::GithubActions;
-use super::setup::{QueueSettings, QueueSetup};
+use super::ValidationSetup;
+use super::real_platform::listen;
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::http::secret::Secret;
-use crate::platform::{listen, system_time};
-use crate::repositories::options::GitOptions;
+use crate::platform::system_time;
 use crate::repositories::real_setup::repositories;
+use crate::settings::git::GitOptions;
+use crate::validation::FakeRunner;
+use crate::validation::Runner;
+use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
+use crate::validation::options::{QueueOptions, RunnerOptions};
+use crate::validation::runners::github_actions::GithubActions;
+use crate::validation::{QueueSettings, QueueSetup};
 
 /// The folder of the mirrors within the data directory.
 const MIRRORS: &str = "mirrors";
@@ -38,7 +39,7 @@ impl ValidationSetup {
             return Ok(Self {
                 queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
                 environments: options.environments.clone(),
-                repositories: repositories(options, None).await,
+                repositories: repositories(&options.repositories, &options.queues, None).await,
                 webhooks: Vec::new(),
                 forge_secrets: options.forge_secrets.clone(),
                 grpc: None,
@@ -60,7 +61,7 @@ impl ValidationSetup {
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             environments: options.environments.clone(),
-            repositories: repositories(options, Some(&mirrors)).await,
+            repositories: repositories(&options.repositories, &options.queues, Some(&mirrors)).await,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             forge_secrets: options.forge_secrets.clone(),
             grpc,

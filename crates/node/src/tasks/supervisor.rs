@@ -18,13 +18,13 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::announcements::announcer::announcers;
-use crate::app::App;
 use crate::environments::version_url::VersionPoller;
 use crate::forge_api::api::Api;
 use crate::forge_api::rate_limited::RateLimitedClient;
 use crate::forges;
 use crate::forges::github::poller::Poller;
 use crate::forges::github::records::LocalLedger;
+use crate::http::app::App;
 use crate::http::remote_server::Dialer;
 use crate::packages::PackageOptions;
 use crate::packages::expiry::{self, GracePeriod};

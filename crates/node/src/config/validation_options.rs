@@ -1,0 +1,25 @@
+//! The settings that the released `Config` has no field for.
+
+use std::net::SocketAddr;
+
+use crate::environments::settings::ConfiguredEnvironments;
+use crate::forges::options::WebhookSecrets;
+use crate::repositories::options::RepositoryOptions;
+use crate::validation::leader::webhooks::WebhookOptions;
+use crate::validation::options::QueueOptions;
+
+/// The settings of post-merge validation.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ValidationOptions {
+    /// The address of the gRPC API; `None` turns it off.
+    pub grpc_listen: Option<SocketAddr>,
+    pub(crate) queues: Vec<QueueOptions>,
+    pub(crate) webhooks: Vec<WebhookOptions>,
+    pub(crate) forge_secrets: WebhookSecrets,
+    /// The setting `repository`, as it was given.
+    pub(crate) repository_locations: Vec<String>,
+    /// `[[repositories]]`, then an entry for each of `repository_locations`.
+    pub(crate) repositories: Vec<RepositoryOptions>,
+    pub(crate) environments: ConfiguredEnvironments,
+}

@@ -1,0 +1,7 @@
+//! What the owner of a node hands to it beside its options, and how that is made from a configuration on a real machine.
+
+mod real_platform;
+mod real_validation;
+mod validation;
+
+pub use validation::ValidationSetup;
