@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use plimsoll_client::BackOff;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Notices;
 
-/// The pause between two checks doubles from the first value to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The pause between two checks.
+const BACK_OFF: BackOff = BackOff::new(Duration::from_millis(100), Duration::from_secs(1));
 
 /// How long the last check may run past the timeout.
 const LAST_CHECK_TIME: Duration = Duration::from_secs(5);
@@ -31,7 +31,9 @@ pub(crate) async fn wait<Value>(
     notices: &Notices,
     mut check: impl AsyncFnMut() -> Result<Gate<Value>, Failure>,
 ) -> Result<Gate<Value>, Failure> {
-    let (deadline, mut pause, mut shown) = (Instant::now() + timeout, PAUSE_MIN, String::new());
+    let deadline = Instant::now() + timeout;
+    let mut back_off = BACK_OFF;
+    let mut shown = String::new();
     loop {
         let reason = match timeout_at(deadline + LAST_CHECK_TIME, check()).await {
             Ok(Ok(Gate::Closed(reason))) => reason,
@@ -46,8 +48,7 @@ pub(crate) async fn wait<Value>(
             notices.remark(format!("waiting: {reason}"));
             shown = reason;
         }
-        sleep_until(deadline.min(Instant::now() + pause)).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        sleep_until(deadline.min(Instant::now() + back_off.failed())).await;
     }
 }
 

@@ -93,6 +93,9 @@ pub use environments::Recording;
 pub use error::{Cause, ConfigError, Error, Outcome, TransportError};
 pub use events::EventQuery;
 pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
+// For the waits of the command line; not part of the API.
+#[doc(hidden)]
+pub use plimsoll_domain::back_off::BackOff;
 pub use plimsoll_domain::ledger::Digest;
 pub use plimsoll_domain::ledger::packages::{
     LINK_TARGET_BYTES_MAX, PathRule, RelativePath, SYMBOLIC_LINK, Texts, TextsRule, link_target,

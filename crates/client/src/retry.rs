@@ -10,6 +10,8 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
+
 /// The limits for retries. The first attempts at different endpoints follow each other without a delay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicy {
@@ -56,13 +58,9 @@ impl RetryPolicy {
         if failed >= self.attempts_max.get() || floor > left || left.is_zero() {
             return None;
         }
-        let delay = floor.saturating_add(fraction(self.ceiling(failed), draw));
+        let ceiling = BackOff::new(self.base, self.cap).after(failed.max(1));
+        let delay = floor.saturating_add(fraction(ceiling, draw));
         Some(delay.min(left))
-    }
-
-    fn ceiling(&self, failed: u32) -> Duration {
-        let doublings = failed.saturating_sub(1).min(31);
-        self.base.saturating_mul(1 << doublings).min(self.cap)
     }
 }
 

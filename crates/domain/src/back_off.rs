@@ -30,6 +30,18 @@ impl BackOff {
         self.after(self.failures)
     }
 
+    /// The pause that the next failure will get, for callers that wait before they know of one.
+    #[must_use]
+    pub fn next_pause(&self) -> Duration {
+        self.after(self.failures.saturating_add(1))
+    }
+
+    /// Whether the next pause is the longest.
+    #[must_use]
+    pub fn is_at_limit(&self) -> bool {
+        self.next_pause() == self.longest
+    }
+
     /// The failures since the last reset.
     #[must_use]
     pub const fn failures(&self) -> u32 {
@@ -54,6 +66,15 @@ mod tests {
         assert_eq!([(); 5].map(|()| back_off.failed().as_secs()), [1, 2, 4, 5, 5]);
         back_off.reset();
         assert_eq!(back_off.failed().as_secs(), 1);
+    }
+
+    #[test]
+    fn the_next_pause_is_known_before_the_failure() {
+        let mut back_off = SHORT;
+        for (seconds, is_at_limit) in [(1, false), (2, false), (4, false), (5, true), (5, true)] {
+            assert_eq!((back_off.next_pause().as_secs(), back_off.is_at_limit()), (seconds, is_at_limit));
+            assert_eq!(back_off.failed().as_secs(), seconds);
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use plimsoll_client::wire::http::v1::{Assignment, TakeAttempt};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{AttemptOutcome, Client, draw_lease_secret};
+use plimsoll_client::{AttemptOutcome, BackOff, Client, draw_lease_secret};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -46,10 +46,8 @@ const ONCE_BUDGET: Duration = Duration::from_mins(1);
 /// How long an idle worker that stops looks for a grant that it has missed.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The pause after a build that could not start doubles from the first value to the second. It leaves the request's remaining attempts
-/// to other workers, or to a better moment.
-const BACKOFF_MIN: Duration = Duration::from_secs(10);
-const BACKOFF_MAX: Duration = Duration::from_mins(5);
+/// The pause after a build that could not start. It leaves the request's remaining attempts to other workers, or to a better moment.
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(10), Duration::from_mins(5));
 
 struct Worker<'a> {
     client: &'a Client,
@@ -88,17 +86,17 @@ impl Worker<'_> {
     }
 
     async fn run_until_stopped(&mut self) -> Result<(), Failure> {
-        let mut backoff = BACKOFF_MIN;
+        let mut back_off = BACK_OFF;
         while !self.shutdown.is_requested() {
             let pause = sleep(TAKE_PAUSE);
             match self.next_attempt(TAKE_WAIT, Duration::MAX).await {
                 Ok(None) => pause.await,
                 Ok(Some(Ending { outcome: AttemptOutcome::NotStarted, .. })) => {
-                    self.printer.remark(format!("plimsoll: waiting {} s before the next attempt", backoff.as_secs()));
-                    self.shutdown.is_requested_within(backoff).await;
-                    backoff = (backoff * 2).min(BACKOFF_MAX);
+                    let wait = back_off.failed();
+                    self.printer.remark(format!("plimsoll: waiting {} s before the next attempt", wait.as_secs()));
+                    self.shutdown.is_requested_within(wait).await;
                 }
-                Ok(Some(_)) => backoff = BACKOFF_MIN,
+                Ok(Some(_)) => back_off.reset(),
                 Err(failure) if is_lease_lost(&failure) => self.printer.failure(&failure),
                 Err(failure) => return Err(failure),
             }

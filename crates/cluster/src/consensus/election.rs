@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use tokio::time::{Instant, sleep};
 
 use super::peer_status::{self, PeerStatus, log_rank};
@@ -76,7 +77,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
 /// keep overtaking each other's term.
 fn election_timeout(shared: &Shared, attempts: u32) -> Duration {
     let base = shared.timing().election;
-    let minimum = (base * (1 << attempts.saturating_sub(1).min(3))).min(base.max(BACKOFF_MAX));
+    let minimum = BackOff::new(base, base.max(BACKOFF_MAX)).after(attempts.clamp(1, 4));
     let jitter_ms = shared.random.draw() % u64::try_from(minimum.as_millis()).unwrap_or(u64::MAX).max(1);
     minimum + Duration::from_millis(jitter_ms)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::TELLS_TIME;
@@ -48,8 +49,7 @@ const REPLACED_BACKOFF: Duration = Duration::from_secs(60);
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// The exponential back-off after a fact of a feed could not be applied.
-const FEED_BACKOFF_MIN: Duration = Duration::from_millis(200);
-const FEED_BACKOFF_MAX: Duration = Duration::from_secs(10);
+const FEED_BACK_OFF: BackOff = BackOff::new(Duration::from_millis(200), Duration::from_secs(10));
 
 /// How many feeds in a row a peer may close before the connection is replaced, and the pause between them.
 const ENDINGS_MAX: u32 = 3;
@@ -233,7 +233,7 @@ fn wanted_of(context: &Context, link: &Link, node: NodeId) -> Option<Wanted> {
 async fn use_link(context: &Context, link: &Link, node: NodeId) -> LinkError {
     let mut changed = context.roster.watch();
     let mut cut = context.cut.subscribe();
-    let mut backoff = FEED_BACKOFF_MIN;
+    let mut back_off = FEED_BACK_OFF;
     let mut endings = 0;
     loop {
         let began = Instant::now();
@@ -269,11 +269,10 @@ async fn use_link(context: &Context, link: &Link, node: NodeId) -> LinkError {
                 FeedEnd::Link(error) if !matches!(error, LinkError::OtherHorizon | LinkError::MissedPurge) => return error,
                 end => {
                     if began.elapsed() >= STABLE_AFTER {
-                        backoff = FEED_BACKOFF_MIN;
+                        back_off.reset();
                     }
-                    report_feed_error(context, node, &end, backoff);
-                    sleep(backoff).await;
-                    backoff = (backoff * 2).min(FEED_BACKOFF_MAX);
+                    report_feed_error(context, node, &end, &back_off);
+                    sleep(back_off.failed()).await;
                 }
             },
             () = replanned => {}
@@ -282,10 +281,10 @@ async fn use_link(context: &Context, link: &Link, node: NodeId) -> LinkError {
 }
 
 /// Nothing is lost: the peer keeps the fact, and sends it again.
-fn report_feed_error(context: &Context, node: NodeId, error: &FeedEnd, backoff: Duration) {
+fn report_feed_error(context: &Context, node: NodeId, error: &FeedEnd, back_off: &BackOff) {
     let reason = error.to_string();
     // Log at first, and again once the back-off is at its maximum.
-    if backoff == FEED_BACKOFF_MIN || backoff == FEED_BACKOFF_MAX {
+    if back_off.failures() == 0 || back_off.is_at_limit() {
         tracing::warn!(peer = %node, %error, "cannot apply a change from a peer now: will retry");
     }
     context.roster.update(node, |peer| peer.trouble = Some(reason));

@@ -8,6 +8,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::LENDS;
 use tokio::time::{Instant, sleep};
@@ -23,15 +24,14 @@ const CALLS_BACK_WITHIN: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The exponential back-off after a tunnel was refused, or closed early.
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// A tunnel that lasted this long resets the back-off.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Offers and serves a tunnel whenever the peer has no connection to this node.
 pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: NodeId) -> Infallible {
-    let mut pause = BACKOFF_MIN;
+    let mut back_off = BACK_OFF;
     loop {
         sleep(CALLS_BACK_WITHIN).await;
         while link.version() < LENDS || context.roster.peer(node, Peer::calls) != Some(false) {
@@ -56,7 +56,11 @@ pub(crate) async fn offer_tunnels(context: &Arc<Context>, link: &Link, node: Nod
                 tracing::debug!(peer = %node, %error, "a member refused to share a connection that this node made");
             }
         }
-        pause = if opened.elapsed() >= STABLE_AFTER { BACKOFF_MIN } else { (2 * pause).min(BACKOFF_MAX) };
-        sleep(pause).await;
+        if opened.elapsed() >= STABLE_AFTER {
+            back_off.reset();
+        } else {
+            back_off.failed();
+        }
+        sleep(back_off.next_pause()).await;
     }
 }

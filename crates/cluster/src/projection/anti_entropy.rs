@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
@@ -38,8 +39,7 @@ const CATCHING_UP_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The least time between two runs with one peer. It doubles, up to the maximum, while the peer sends only facts that are purged
 /// here.
-const BACKOFF_MIN: Duration = Duration::from_secs(5);
-const BACKOFF_MAX: Duration = Duration::from_secs(600);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(5), Duration::from_secs(600));
 
 /// How long a peer may take to answer one question.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
@@ -152,7 +152,7 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut asked = Instant::now();
     let mut unfollowed_asked = Instant::now();
     let mut latest = None;
-    let mut backoffs: BTreeMap<NodeId, (Instant, Duration)> = BTreeMap::new();
+    let mut back_offs: BTreeMap<NodeId, (Instant, BackOff)> = BTreeMap::new();
     loop {
         sleep(POLL_INTERVAL).await;
         let Ok(own) = context.projections.fingerprint() else { continue };
@@ -165,7 +165,8 @@ pub(crate) async fn run(context: Arc<Context>) {
                 .map(|(_, since)| *since)
         };
         let is_due = |peer: &&Differing| {
-            let may_retry = backoffs.get(&peer.node).is_none_or(|(asked, backoff)| asked.elapsed() >= *backoff);
+            let may_retry =
+                back_offs.get(&peer.node).is_none_or(|(asked, back_off)| asked.elapsed() >= back_off.next_pause());
             let unchanged = since(peer).map(|since| since.elapsed());
             let is_urgent = if peer.is_catching_up {
                 unchanged.is_some_and(|time| time >= STUCK_HEARTBEATS * context.options.pulse)
@@ -181,18 +182,24 @@ pub(crate) async fn run(context: Arc<Context>) {
             latest = Some(peer.node);
             let run = repair(&context, &peer.link, (peer.node, peer.fingerprints.theirs)).await;
             let has_only_purged = run.is_some_and(|run| run.facts > 0 && run.new == 0);
-            let before = backoffs.get(&peer.node).map_or(BACKOFF_MIN, |(_, backoff)| *backoff);
-            let backoff = if has_only_purged { (2 * before).min(BACKOFF_MAX) } else { BACKOFF_MIN };
-            if backoff == BACKOFF_MAX && before < BACKOFF_MAX {
+            let mut back_off = back_offs.get(&peer.node).map_or(BACK_OFF, |(_, back_off)| *back_off);
+            let was_at_limit = back_off.is_at_limit();
+            if has_only_purged {
+                back_off.failed();
+            } else {
+                back_off.reset();
+            }
+            if back_off.is_at_limit() && !was_at_limit {
                 tracing::warn!(
                     peer = %peer.node,
                     "a peer keeps transitions that this node has purged: `retention_s` must be the same on all nodes"
                 );
             }
-            backoffs.insert(peer.node, (Instant::now(), backoff));
+            back_offs.insert(peer.node, (Instant::now(), back_off));
         }
         let is_ready = context.lifecycle.is_ready();
-        if unfollowed_asked.elapsed() >= if needs_detour && is_ready { BACKOFF_MIN } else { interval(!is_ready) } {
+        let pause = if needs_detour && is_ready { BACK_OFF.next_pause() } else { interval(!is_ready) };
+        if unfollowed_asked.elapsed() >= pause {
             unfollowed_asked = Instant::now();
             compare_unfollowed(&context, own).await;
         }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_wire::peer::v1::encode_roster;
 use tokio::time::{Instant, sleep_until};
@@ -21,15 +22,14 @@ use crate::net::link::Link;
 use crate::projection::anti_entropy::{RunError, fetch_all};
 
 /// The exponential back-off after a failed run. A new departure resets it.
-const RETRY_MIN: Duration = Duration::from_millis(500);
-const RETRY_MAX: Duration = Duration::from_secs(10);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// Reconciles with all members after each departure.
 pub(crate) async fn run(context: Arc<Context>) {
     // Until then `joining` fetches everything, and the node reports no staleness.
     let Ok(_) = context.lifecycle.watch_ready().wait_for(|ready| *ready).await else { return };
     let mut changed = context.roster.watch();
-    let mut pause = RETRY_MIN;
+    let mut back_off = BACK_OFF;
     loop {
         let (departures, due) = context.roster.to_reconcile();
         let mut tried: BTreeSet<NodeId> = due.iter().map(|(node, _)| *node).collect();
@@ -40,8 +40,8 @@ pub(crate) async fn run(context: Arc<Context>) {
             // If this fails, the next start collects once more.
             drop(context.projections.clear_restored().await);
         }
-        let again = Instant::now() + pause;
-        pause = loop {
+        let again = Instant::now() + back_off.failed();
+        loop {
             tokio::select! {
                 biased;
                 changed = changed.changed() => {
@@ -51,14 +51,15 @@ pub(crate) async fn run(context: Arc<Context>) {
                     let (departed, due) = context.roster.to_reconcile();
                     let is_new = |(node, _): &(NodeId, Link)| !tried.contains(node);
                     if departed != departures || due.iter().any(is_new) {
-                        break RETRY_MIN;
+                        back_off.reset();
+                        break;
                     }
                     // A peer that reconnects is tried again at once.
                     tried = due.into_iter().map(|(node, _)| node).collect();
                 }
-                () = sleep_until(again), if !is_over => break (2 * pause).min(RETRY_MAX),
+                () = sleep_until(again), if !is_over => break,
             }
-        };
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
 use tokio::time::Instant;
 
@@ -10,8 +11,7 @@ use super::graph::Heads;
 /// Anybody who may read can ask for a fetch, so there is this much time between two of those.
 const DEMAND_INTERVAL: Duration = Duration::from_secs(3);
 
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 #[derive(Default)]
 pub(super) struct Schedule {
@@ -82,9 +82,8 @@ impl Schedule {
                 poll
             }
             Err(error) => {
-                let backoff = BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(self.failures)).min(BACKOFF_MAX);
                 (self.error, self.failures) = (Some(error), self.failures.saturating_add(1));
-                Some(backoff)
+                Some(BACK_OFF.after(self.failures))
             }
         };
         self.planned = self.planned.or_else(|| now.checked_add(pause?));

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::attempt::AttemptOutcome;
 use super::request::{Request, RequestState};
+use crate::back_off::BackOff;
 use crate::planted::{self, Bug};
 use crate::timestamp::UnixNanos;
 
@@ -17,8 +18,7 @@ const REPEATS_MAX: usize = 3;
 const ATTEMPTS_MAX: usize = 20;
 
 /// The back-off between requests that end without a verdict. The first one is repeated at once.
-const BACKOFF_MIN: Duration = Duration::from_secs(60);
-const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(60), Duration::from_secs(3_600));
 
 impl Request {
     /// The final state that its attempts add up to; `None` if it needs another one.
@@ -37,8 +37,7 @@ impl Request {
 
     /// How long its commit gets no new request if this one ends without a verdict.
     pub(super) fn backoff(&self) -> Duration {
-        let Some(doublings) = self.retries.checked_sub(1) else { return Duration::ZERO };
-        BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(doublings)).min(BACKOFF_MAX)
+        BACK_OFF.after(self.retries)
     }
 
     /// Whether its back-off lasts. A time further ahead than the back-off comes from a wrong clock, and is ignored.

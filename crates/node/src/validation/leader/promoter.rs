@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::ledger::validation::{Action, Colour, CommitId, Label, Promotion};
 use plimsoll_scm::ScmError;
 use plimsoll_store::ledger::LedgerError;
@@ -14,11 +15,11 @@ use tokio::time::sleep;
 use crate::validation::error::{QueueError, is_same_cause};
 use crate::validation::queue_handle::{LocalState, QueueHandle, RETRY_PAUSE};
 
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACK_OFF: BackOff = BackOff::new(RETRY_PAUSE, Duration::from_secs(60));
 
 pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
     let mut changes = queue.subscribe();
-    let mut backoff = RETRY_PAUSE;
+    let mut back_off = BACK_OFF;
     // Not taken from the ledger: the configured ref may be another one than before the start.
     let mut promoted = None;
     loop {
@@ -33,12 +34,14 @@ pub(super) async fn run(queue: Arc<QueueHandle>, reference: String) {
             continue;
         };
         match promote(&queue, &reference, &green).await {
-            Ok(()) => (promoted, backoff) = (Some(green), RETRY_PAUSE),
+            Ok(()) => {
+                promoted = Some(green);
+                back_off.reset();
+            }
             Err(error) => {
                 tracing::debug!(queue = %queue.settings.name, %error, "the promotion is retried");
-                sleep(backoff).await;
+                sleep(back_off.failed()).await;
                 promoted = None;
-                backoff = BACKOFF_MAX.min(backoff * 2);
             }
         }
     }

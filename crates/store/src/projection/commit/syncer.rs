@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use plimsoll_domain::back_off::BackOff;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::engine::EngineError;
@@ -15,11 +16,11 @@ use crate::projection::commit::engine_recovery::Disk;
 use crate::projection::commit::request::Outcome;
 use crate::projection::shared::{Changed, Shared};
 
-/// How often the engine's health is checked, and the first back-off before a failed one is reopened.
+/// How often the engine's health is checked.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 
-/// The longest back-off before a failed engine is reopened.
-const BACK_OFF_MAX: Duration = Duration::from_secs(10);
+/// The back-off before a failed engine is reopened.
+const BACK_OFF: BackOff = BackOff::new(PROBE_EVERY, Duration::from_secs(10));
 
 /// The back-off is reset after this long without a failure.
 const HEALTHY_AFTER: Duration = Duration::from_secs(120);
@@ -57,13 +58,13 @@ pub(crate) struct Syncer {
     /// Groups to publish after recovery, each with its sequence.
     unpublished: Vec<(u64, Changed)>,
     /// The back-off when the cause of a failure is unknown.
-    back_off: Duration,
+    back_off: BackOff,
     tried: Option<Instant>,
 }
 
 impl Syncer {
     pub(crate) const fn new(disk: Arc<Disk>, shared: Arc<Shared>) -> Self {
-        Self { disk, shared, unpublished: Vec::new(), back_off: PROBE_EVERY, tried: None }
+        Self { disk, shared, unpublished: Vec::new(), back_off: BACK_OFF, tried: None }
     }
 
     pub(crate) fn run(mut self, committed: &Receiver<Committed>) {
@@ -108,10 +109,14 @@ impl Syncer {
         let since = self.tried.map_or(Duration::MAX, |tried| tried.elapsed());
         if let Some(failure) = self.shared.failure() {
             // Reopening disturbs readers, so repeated failures back off exponentially.
-            if failure == StoreFailure::Disk && since < self.back_off {
+            if failure == StoreFailure::Disk && since < self.back_off.next_pause() {
                 return;
             }
-            self.back_off = if since > HEALTHY_AFTER { PROBE_EVERY } else { (self.back_off * 2).min(BACK_OFF_MAX) };
+            if since > HEALTHY_AFTER {
+                self.back_off.reset();
+            } else {
+                self.back_off.failed();
+            }
             self.recover();
             self.tried = Some(Instant::now());
         } else if let Err(error) = self.disk.engine().check() {

@@ -9,6 +9,7 @@ use std::{fmt, io};
 use http::{Method, StatusCode, header};
 use plimsoll_cluster::net::Connector;
 use plimsoll_dial::https::Https;
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{Label, QueueName};
 use thiserror::Error;
@@ -21,8 +22,7 @@ use crate::http::secret::Secret;
 use crate::http::signature;
 use crate::validation::setup::QueueSettings;
 
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// How long one event is retried. The later events of its queue wait that long, so an event that the receiver cannot take has to go.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(3_600);
@@ -95,7 +95,7 @@ impl Webhook {
     /// Posts a message until the receiver accepts it, or it is given up.
     pub(crate) async fn deliver(&self, message: &Message) {
         let since = Instant::now();
-        let mut backoff = BACKOFF_MIN;
+        let mut back_off = BACK_OFF;
         while let Err(error) = self.post(message).await {
             self.failed.fetch_add(1, Ordering::Relaxed);
             if since.elapsed() >= RETRY_TIME_MAX {
@@ -103,11 +103,10 @@ impl Webhook {
                 tracing::error!(webhook = %self.options.name, event = message.id, %error, "a webhook event is given up");
                 return;
             }
-            if backoff == BACKOFF_MIN {
+            if back_off.failures() == 0 {
                 tracing::warn!(webhook = %self.options.name, event = message.id, %error, "cannot deliver a webhook event: it is retried");
             }
-            sleep(backoff).await;
-            backoff = BACKOFF_MAX.min(backoff * 2);
+            sleep(back_off.failed()).await;
         }
         self.delivered.fetch_add(1, Ordering::Relaxed);
     }
