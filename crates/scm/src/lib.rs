@@ -6,31 +6,30 @@
 //!
 //! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
 
-mod bare_mirror;
 mod checkout;
 mod command;
 mod commit_stream;
 mod fake;
 mod file_log;
 mod files;
-mod full_mirror;
 mod history;
 mod listing;
 mod local;
 mod local_clone;
 mod location;
+mod mirror;
 mod process;
 mod remote;
 mod repository;
 mod token;
 mod upstream;
 
-pub use bare_mirror::Git;
 pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
 pub use file_log::{BlobId, FileChange, FileCommit, FileLog};
-pub use full_mirror::GitUpstream;
 pub use local_clone::{LocalClone, checked_out_at, clone_at};
+pub use mirror::GitUpstream;
+pub use mirror::branch::Git;
 pub use repository::{Repository, ScmError};
 pub use upstream::Upstream;

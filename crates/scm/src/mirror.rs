@@ -1,5 +1,7 @@
 //! A real repository, followed through a bare mirror that has the commits of all branches and tags, but neither trees nor files.
 
+pub(crate) mod branch;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
