@@ -1,7 +1,7 @@
 //! Internal crate, without a stable API: source control, as validation and `where` need it.
 //!
-//! Nodes read history and move refs through [`Repository`], which [`Git`] and [`FakeRepository`] implement. They follow a whole
-//! repository through [`Upstream`], which [`GitUpstream`] and the same fake implement. Workers build in a [`Checkout`].
+//! Queues read a branch and move refs through [`Repository`]. Nodes follow a whole repository through [`Upstream`]. [`Git`] implements
+//! both on one mirror, and so does [`FakeRepository`] in memory. Workers build in a [`Checkout`].
 //! `plimsoll track` reads the [`FileLog`] of a clone.
 //!
 //! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
@@ -29,7 +29,10 @@ pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
 pub use file_log::{BlobId, FileChange, FileCommit, FileLog};
 pub use local_clone::{LocalClone, checked_out_at, clone_at};
-pub use mirror::GitUpstream;
-pub use mirror::branch::Git;
+pub use mirror::Git;
 pub use repository::{Repository, ScmError};
 pub use upstream::Upstream;
+
+/// The former name of [`Git`] as an [`Upstream`].
+#[deprecated(note = "is `Git`")]
+pub type GitUpstream = Git;

@@ -15,7 +15,7 @@ const PEELED: &str = "^{}";
 const USUAL_DEFAULT_BRANCHES: [&str; 2] = ["main", "master"];
 
 /// Branches, those of `origin`, and tags, by their full names. It does not tell which tags are of commits.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Listing(BTreeMap<String, CommitId>);
 
 impl Listing {
@@ -27,6 +27,11 @@ impl Listing {
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = &CommitId> {
         self.0.values()
+    }
+
+    /// The values of those of `names` that exist.
+    pub(crate) fn values_of(&self, names: &[&str]) -> BTreeMap<String, CommitId> {
+        names.iter().filter_map(|name| Some(((*name).to_owned(), self.0.get(*name)?.clone()))).collect()
     }
 
     /// The objects that the refs point to directly.

@@ -89,22 +89,12 @@ impl LocalRepository {
         Ok(true)
     }
 
-    /// Whether the parents of a commit were left out by a fetch.
-    pub(crate) async fn is_shallow_at(&self, commit: &CommitId) -> bool {
-        tokio::fs::read_to_string(self.path.join("shallow")).await.is_ok_and(|ids| ids.contains(commit.as_str()))
-    }
-
     /// The commits whose parents were left out by a fetch, sorted.
     pub(crate) async fn shallow_commits(&self) -> Vec<CommitId> {
         let ids = tokio::fs::read_to_string(self.path.join("shallow")).await.unwrap_or_default();
         let mut commits: Vec<CommitId> = ids.lines().filter_map(|id| CommitId::parse(id).ok()).collect();
         commits.sort_unstable();
         commits
-    }
-
-    /// Whether a ref exists. Refs are never packed here.
-    pub(crate) async fn has_ref(&self, name: &str) -> bool {
-        tokio::fs::metadata(self.path.join(name)).await.is_ok()
     }
 }
 

@@ -1,6 +1,9 @@
-//! A real repository, followed through a bare mirror that has the commits of all branches and tags, but neither trees nor files.
+//! A real repository, read through a bare mirror that has whole histories of commits, but neither trees nor files.
+//!
+//! The queues of a repository and the task that follows it share the mirror and its lock, so each commit is fetched once. This file
+//! follows all branches and tags; [`branch`] serves the queues.
 
-pub(crate) mod branch;
+mod branch;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,6 +13,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use async_trait::async_trait;
 use plimsoll_domain::history::{Commits, Refs};
 use plimsoll_domain::ledger::validation::CommitId;
+use tokio::sync::watch;
 
 use crate::commit_stream;
 use crate::listing::{Heads, Listing, has_branch};
@@ -26,12 +30,14 @@ const REFSPECS: [&str; 3] =
 
 const FILTER: &str = "--filter=tree:0";
 
-/// All branches and tags of a git repository at a path, or at an ssh or https URL.
+/// A git repository at a path, or at an ssh or https URL.
 #[derive(Debug)]
-pub struct GitUpstream {
+pub struct Git {
     remote: Remote,
     mirror: GitDir,
     last: Mutex<Option<Mirrored>>,
+    /// The latest listing of the remote, for the pollers of queues.
+    listed: watch::Sender<Listing>,
 }
 
 /// The refs of the mirror after a fetch. Unlike `refs`, `listing` has the tags of blobs and trees, as the remote's listing has.
@@ -41,11 +47,16 @@ struct Mirrored {
     refs: Refs,
 }
 
-impl GitUpstream {
+impl Git {
     /// Touches neither the network nor the disk. The folder `mirror` belongs to this value alone, which may empty it at any time.
     /// `token_file` contains `token` or `user:token` for an https URL, and is read at each call.
     pub fn new(location: &str, mirror: PathBuf, token_file: Option<PathBuf>) -> Self {
-        Self { remote: Remote::new(location, token_file), mirror: GitDir::new(mirror), last: Mutex::default() }
+        Self {
+            remote: Remote::new(location, token_file),
+            mirror: GitDir::new(mirror),
+            last: Mutex::default(),
+            listed: watch::Sender::default(),
+        }
     }
 
     fn last(&self) -> MutexGuard<'_, Option<Mirrored>> {
@@ -90,20 +101,31 @@ impl GitUpstream {
             && self.last().as_ref().is_some_and(|last| last.listing == *listing && last.refs == *known)
     }
 
-    async fn fill(&self, mirror: &LocalRepository, listing: &Listing) -> Result<(), ScmError> {
-        if let Some(id) = listing.ids().next() {
-            mirror.prepare(mirror.git("init").args(["--bare"]), self.remote.location(), id).await?;
-        }
+    async fn prepare(&self, mirror: &LocalRepository, commit: &CommitId) -> Result<(), ScmError> {
+        mirror.prepare(mirror.git("init").args(["--bare"]), self.remote.location(), commit).await
+    }
+
+    /// Fetches refs with their whole history, as far as the source has it.
+    async fn fetch_refs(&self, mirror: &LocalRepository, refspecs: &[&str]) -> Result<(), ScmError> {
         let mut options = vec![FILTER, "--prune", "--update-shallow", "--no-write-fetch-head"];
         if !mirror.shallow_commits().await.is_empty() {
             // From a source that is still shallow, it takes all that there is.
             options.push("--unshallow");
         }
-        let refspecs = if self.is_path() { &REFSPECS } else { &REFSPECS[..2] };
-        let Err(error) = self.remote.fetch(mirror, &options, refspecs).await else { return Ok(()) };
-        if error.to_string().contains("bad tree object") && self.borrow_objects(mirror).await? {
-            return self.remote.fetch(mirror, &options, refspecs).await;
+        match self.remote.fetch(mirror, &options, refspecs).await {
+            Err(error) if error.to_string().contains("bad tree object") && self.borrow_objects(mirror).await? => {
+                self.remote.fetch(mirror, &options, refspecs).await
+            }
+            fetched => fetched,
         }
+    }
+
+    async fn fetch_all(&self, mirror: &LocalRepository, listing: &Listing) -> Result<(), ScmError> {
+        if let Some(id) = listing.ids().next() {
+            self.prepare(mirror, id).await?;
+        }
+        let refspecs = if self.is_path() { &REFSPECS } else { &REFSPECS[..2] };
+        let Err(error) = self.fetch_refs(mirror, refspecs).await else { return Ok(()) };
         if !error.to_string().contains("did not send all necessary objects") {
             return Err(error);
         }
@@ -114,7 +136,7 @@ impl GitUpstream {
             return Err(error);
         }
         self.remote.fetch(mirror, &[FILTER], &missing).await?;
-        self.remote.fetch(mirror, &options, refspecs).await
+        self.fetch_refs(mirror, refspecs).await
     }
 
     /// A clone that was made with `--filter=tree:0` cannot send a commit whose tree it lacks. So the mirror reads its objects in place,
@@ -133,7 +155,7 @@ impl GitUpstream {
         known: &Refs,
         commits: &Commits,
     ) -> Result<(Mirrored, Commits), ScmError> {
-        self.fill(mirror, listing).await?;
+        self.fetch_all(mirror, listing).await?;
         let mirrored = read_refs(mirror).await?;
         // Commits that had no parents may have some now.
         let commits = if mirrored.refs.shallow == known.shallow { commits.clone() } else { commits.emptied() };
@@ -143,13 +165,14 @@ impl GitUpstream {
 }
 
 #[async_trait]
-impl Upstream for GitUpstream {
+impl Upstream for Git {
     fn location(&self) -> &str {
         self.remote.location()
     }
 
     async fn fetch(&self, known: &Refs, commits: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
         let (listing, heads) = self.list().await?;
+        self.listed.send_replace(listing.clone());
         if self.is_as_known(&listing, heads.as_ref(), known) {
             return Ok(None);
         }

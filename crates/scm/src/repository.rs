@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use plimsoll_domain::ledger::validation::{Commit, CommitId};
@@ -17,6 +18,12 @@ pub trait Repository: fmt::Debug + Send + Sync {
 
     /// The current values of refs, in one request. A ref that does not exist is left out.
     async fn refs(&self, names: &[&str]) -> Result<BTreeMap<String, CommitId>, ScmError>;
+
+    /// Waits for about `interval`, and returns the values of branches at that time. It may take them from the request of another caller.
+    async fn poll(&self, branches: &[&str], interval: Duration) -> Result<BTreeMap<String, CommitId>, ScmError> {
+        tokio::time::sleep(interval).await;
+        self.refs(branches).await
+    }
 
     /// The first-parent line from `head` on, newest first: `limit` commits, or fewer if the history ends. `head` is a recent value of the
     /// ref `branch`.

@@ -1,12 +1,13 @@
 //! Makes the repositories to follow from the configuration: its entries first, then one for each queue.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path};
+use std::fs;
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_scm::{GitUpstream, Upstream, clone_at};
+use plimsoll_scm::{Git, clone_at};
 
 use super::forge_table;
 use super::options::RepositoryOptions;
@@ -14,26 +15,49 @@ use super::setup::{RepositorySettings, RepositorySetup};
 use crate::settings::git::{GitOptions, is_path};
 use crate::validation::options::QueueOptions;
 
-/// The repositories with their mirrors in `mirrors`. Without that folder, as in a drill, none is fetched.
+/// The git mirrors of a node. Queues and entries with the same tenant, location and token file share one, and its lock.
+#[derive(Default)]
+pub(crate) struct Mirrors {
+    folder: PathBuf,
+    by_name: BTreeMap<String, Arc<Git>>,
+}
+
+impl Mirrors {
+    pub(crate) fn new(data_dir: &Path) -> Self {
+        Self { folder: data_dir.join("mirrors"), by_name: BTreeMap::new() }
+    }
+
+    pub(crate) fn open(&mut self, tenant: &TenantId, git: &GitOptions) -> Arc<Git> {
+        let open = |name: &String| Arc::new(Git::new(&git.location, self.folder.join(name), git.token_file.clone()));
+        Arc::clone(self.by_name.entry(mirror_name(tenant, git)).or_insert_with_key(open))
+    }
+
+    /// Removes the shallow mirrors that earlier releases kept for queues, named by 32 hex digits. After a rollback, they fetch them again.
+    pub(crate) fn remove_obsolete(&self) {
+        for entry in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
+            let name = entry.file_name();
+            let digits = name.to_str().and_then(|name| name.strip_suffix(".git")).unwrap_or_default();
+            let is_obsolete = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+            if is_obsolete && let Err(error) = fs::remove_dir_all(entry.path()) {
+                tracing::warn!(path = %entry.path().display(), %error, "cannot remove a mirror that is no longer used");
+            }
+        }
+    }
+}
+
+/// The repositories to follow. Without `mirrors`, as in a drill, none is fetched.
 pub(crate) async fn repositories(
     configured: &[RepositoryOptions],
     queues: &[QueueOptions],
-    mirrors: Option<&Path>,
+    mut mirrors: Option<&mut Mirrors>,
 ) -> Vec<RepositorySetup> {
     let mut entries = Vec::new();
     for entry in configured {
         entries.push(completed(entry.clone()).await);
     }
     entries.extend(queues.iter().map(of_queue));
-    // Entries with one mirror share an upstream, so that they do not fetch into it at the same time.
-    let mut upstreams = BTreeMap::<String, Arc<dyn Upstream>>::new();
     let setup = |RepositoryOptions { settings, git }| {
-        let upstream = mirrors.map(|mirrors| {
-            let open = |name: &String| {
-                Arc::new(GitUpstream::new(&git.location, mirrors.join(name), git.token_file.clone())) as _
-            };
-            Arc::clone(upstreams.entry(mirror_name(&settings.tenant, &git)).or_insert_with_key(open))
-        });
+        let upstream = mirrors.as_mut().map(|mirrors| mirrors.open(&settings.tenant, &git) as _);
         RepositorySetup::new(settings, upstream)
     };
     entries.into_iter().map(setup).collect()
@@ -92,10 +116,30 @@ mod tests {
     use super::*;
     use crate::config::{Config, Sources};
 
-    async fn real(text: &str, mirrors: Option<&str>) -> Vec<RepositorySetup> {
+    async fn real(text: &str, data_dir: Option<&str>) -> Vec<RepositorySetup> {
         let file = Some(("plimsoll.toml".into(), format!("tokens = 'acme:secret'\n{text}")));
         let config = Config::load(&Sources { file, ..Sources::default() }).unwrap();
-        repositories(&config.validation.repositories, &config.validation.queues, mirrors.map(Path::new)).await
+        repositories(
+            &config.validation.repositories,
+            &config.validation.queues,
+            data_dir.map(Path::new).map(Mirrors::new).as_mut(),
+        )
+        .await
+    }
+
+    #[test]
+    fn only_the_shallow_mirrors_of_earlier_releases_are_removed() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let mirrors = Mirrors::new(data_dir.path());
+        mirrors.remove_obsolete();
+        let digits = "0123456789abcdef".repeat(2);
+        let names = [format!("{digits}.git"), format!("history-{digits}.git"), "cafe.git".to_owned(), digits];
+        let folders = names.map(|name| mirrors.folder.join(name));
+        for folder in &folders {
+            fs::create_dir_all(folder.join("objects")).unwrap();
+        }
+        mirrors.remove_obsolete();
+        assert_eq!(folders.map(|folder| folder.exists()), [false, true, true, true]);
     }
 
     #[test]
@@ -119,13 +163,13 @@ mod tests {
     async fn a_folder_of_a_clone_stands_for_the_clone_which_is_named_after_its_origin() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path().canonicalize().unwrap().join("site");
-        std::fs::create_dir_all(root.join("docs")).unwrap();
+        fs::create_dir_all(root.join("docs")).unwrap();
         let git = |arguments: &[&str]| {
             assert!(Command::new("git").current_dir(&root).args(arguments).output().unwrap().status.success());
         };
         git(&["init"]);
         let text = format!("repository = '{}'", root.join("docs").display());
-        let entry = real(&text, Some("mirrors")).await.remove(0);
+        let entry = real(&text, Some("data")).await.remove(0);
         assert_eq!(entry.settings.name.as_deref(), Some("site"));
         assert_eq!(Path::new(entry.upstream.unwrap().location()), root);
         git(&["remote", "add", "origin", "git@git.example:acme/web.git"]);
@@ -139,7 +183,7 @@ mod tests {
             "repositories = [{{ {url} }}]\nvalidation.queues = [{{ name = 'a', {url}, repository = 'web', poll_s = 7 }}, \
              {{ name = 'b', {url}, tenant = 'other' }}]"
         );
-        let entries = real(&text, Some("mirrors")).await;
+        let entries = real(&text, Some("data")).await;
         let shown = entries.iter().map(|entry| (entry.settings.name.as_deref(), entry.settings.shows_default_branch));
         assert_eq!(shown.collect::<Vec<_>>(), [(Some("acme/web"), true), (Some("web"), false), (None, false)]);
         assert_eq!(entries[1].settings.poll, Some(Duration::from_secs(7)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_scm::{FakeRepository, GitUpstream, Upstream};
+use plimsoll_scm::{FakeRepository, Git, Upstream};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::RepositoryState;
 use tokio::time::{Instant, sleep};
@@ -30,7 +30,7 @@ fn setup(owner: &str, name: Option<&str>, upstream: Option<Arc<dyn Upstream>>) -
 
 /// A setup that is never fetched.
 fn at(name: Option<&str>, location: &str) -> RepositorySetup {
-    setup("a", name, Some(Arc::new(GitUpstream::new(location, "unused".into(), None))))
+    setup("a", name, Some(Arc::new(Git::new(location, "unused".into(), None))))
 }
 
 fn start(setups: &[RepositorySetup]) -> Repositories {

@@ -1,13 +1,11 @@
 //! Makes real repositories, runners, webhooks and the gRPC listener from the configuration.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
 use plimsoll_dial::https::Https;
-use plimsoll_scm::{Git, Repository};
 
 use super::ValidationSetup;
 use super::real_platform::listen;
@@ -16,25 +14,19 @@ use crate::config::Config;
 use crate::error::StartError;
 use crate::http::secret::Secret;
 use crate::platform::system_time;
-use crate::repositories::real_setup::repositories;
-use crate::settings::git::GitOptions;
-use crate::validation::FakeRunner;
-use crate::validation::Runner;
+use crate::repositories::real_setup::{Mirrors, repositories};
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::options::{QueueOptions, RunnerOptions};
 use crate::validation::runners::github_actions::GithubActions;
-use crate::validation::{QueueSettings, QueueSetup};
-
-/// The folder of the mirrors within the data directory.
-const MIRRORS: &str = "mirrors";
+use crate::validation::{FakeRunner, QueueSettings, QueueSetup, Runner};
 
 impl ValidationSetup {
     /// The queues, repositories, webhooks and gRPC listener of the configuration. No server is contacted yet, so a node starts while its
     /// forge is down.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = &config.validation;
-        let mirrors = config.data_dir.join(MIRRORS);
-        let mut shared = Shared { mirrors: mirrors.clone(), ..Shared::default() };
+        let mut shared = Shared { mirrors: Mirrors::new(&config.data_dir), ..Shared::default() };
+        shared.mirrors.remove_obsolete();
         if restore_marks::is_drill(&config.data_dir) {
             return Ok(Self {
                 queues: options.queues.iter().map(|queue| shared.idle_queue(queue)).collect(),
@@ -61,7 +53,7 @@ impl ValidationSetup {
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             environments: options.environments.clone(),
-            repositories: repositories(&options.repositories, &options.queues, Some(&mirrors)).await,
+            repositories: repositories(&options.repositories, &options.queues, Some(&mut shared.mirrors)).await,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             forge_secrets: options.forge_secrets.clone(),
             grpc,
@@ -72,8 +64,7 @@ impl ValidationSetup {
 /// The resources that queues and webhooks share. Each is made at its first use.
 #[derive(Default)]
 struct Shared {
-    mirrors: PathBuf,
-    repositories: BTreeMap<GitOptions, Arc<dyn Repository>>,
+    mirrors: Mirrors,
     https: OnceCell<Option<Https>>,
 }
 
@@ -91,19 +82,14 @@ impl Shared {
                 Some(Arc::new(GithubActions::new(options.clone(), Arc::new(Tcp), self.https(), Arc::new(system_time))))
             }
         };
-        Ok(QueueSetup::new(settings.clone(), self.repository(git), runner))
+        Ok(QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner))
     }
 
     /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.
     fn idle_queue(&mut self, QueueOptions { settings, git, .. }: &QueueOptions) -> QueueSetup {
         let settings = QueueSettings { promote: None, poll: None, ..settings.clone() };
-        QueueSetup::new(settings, self.repository(git), None)
-    }
-
-    fn repository(&mut self, git: &GitOptions) -> Arc<dyn Repository> {
-        let open =
-            || Arc::new(Git::new(&git.location, self.mirrors.join(mirror_name(git)), git.token_file.clone())) as _;
-        Arc::clone(self.repositories.entry(git.clone()).or_insert_with(open))
+        let source = self.mirrors.open(&settings.tenant, git);
+        QueueSetup::new(settings, source, None)
     }
 
     fn webhook(&self, options: &WebhookOptions) -> Result<Arc<Webhook>, StartError> {
@@ -117,13 +103,6 @@ impl Shared {
         };
         self.https.get_or_init(|| Https::of_the_system().inspect_err(warn).ok()).clone()
     }
-}
-
-/// The name does not depend on the queues, so a mirror is kept when they are renamed.
-fn mirror_name(git: &GitOptions) -> String {
-    let token_file = git.token_file.as_deref().map(Path::as_os_str).unwrap_or_default();
-    let digest = blake3::hash(&[git.location.as_bytes(), token_file.as_encoded_bytes()].join(&0));
-    format!("{}.git", &digest.to_hex()[..32])
 }
 
 /// The file is read again at each use. Without this check, a mistake would show only when this node becomes the leader.
@@ -149,6 +128,17 @@ mod tests {
         let plain = "{ name = 'a', git = 'x' }, { name = 'b', git = 'x' }, { name = 'c', git = 'y' }";
         let queues = real(&format!("queues = [{plain}, {with_token}]")).await.unwrap().queues;
         assert_eq!([1, 2, 3].map(|other| Arc::ptr_eq(&queues[0].source, &queues[other].source)), [true, false, false]);
+    }
+
+    #[tokio::test]
+    async fn a_queue_shares_its_mirror_with_the_followed_repository_but_not_with_another_tenant() {
+        let setup =
+            real("queues = [{ name = 'a', git = 'x' }, { name = 'b', git = 'x', tenant = 'other' }]").await.unwrap();
+        let followed = Arc::as_ptr(setup.repositories[0].upstream.as_ref().unwrap());
+        assert_eq!(
+            [0, 1].map(|queue| std::ptr::addr_eq(Arc::as_ptr(&setup.queues[queue].source), followed)),
+            [true, false]
+        );
     }
 
     #[tokio::test]

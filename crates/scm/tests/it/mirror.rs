@@ -32,14 +32,14 @@ async fn until(condition: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn a_long_history_of_merges_is_fetched_as_deep_as_needed() {
+async fn a_long_history_of_merges_is_fetched_whole() {
     let source = Source::new();
     import(&source, (1..=23_001).map(|n| (n, if n > 1 && n % 2 == 1 { vec![n - 2, n - 1] } else { vec![] })));
     let git = source.git();
     let line = git.first_parents(MAIN, &source.id(MAIN), LINE_COMMITS_MAX).await.unwrap();
     let commits = git.describe(&line).await.unwrap();
     assert_eq!(commits.iter().filter(|commit| commit.merged.len() == 1).count(), LINE_COMMITS_MAX);
-    assert!(source.path("mirror/shallow").exists());
+    assert_eq!(source.sh("git -C ../mirror rev-list --all --count"), source.sh("git rev-list --count main"));
     git.move_ref(GREEN, None, &line[5], MAIN).await.unwrap();
     source.sh(&format!("git update-ref {MAIN} {}", line[9_000]));
     assert_eq!(git.first_parents(MAIN, &line[9_000], LINE_COMMITS_MAX).await.unwrap().len(), 2_501);
@@ -96,6 +96,16 @@ async fn the_line_of_a_shallow_source_ends_early() {
     source.git().move_ref(GREEN, None, &c, MAIN).await.unwrap();
     let d = source.commit("d");
     assert_eq!(source.git().first_parents(MAIN, &d, 9).await, Ok(vec![d, c, b]));
+}
+
+#[tokio::test]
+async fn the_line_grows_when_a_shallow_source_is_deepened() {
+    let source = Source::new();
+    let [a, b, c] = ["a", "b", "c"].map(|title| source.commit(title));
+    source.sh(&format!("echo {b} > shallow"));
+    assert_eq!(source.git().first_parents(MAIN, &c, 9).await.unwrap().len(), 2);
+    source.sh("rm shallow");
+    assert_eq!(source.git().first_parents(MAIN, &c, 9).await, Ok(vec![c, b, a]));
 }
 
 #[tokio::test]

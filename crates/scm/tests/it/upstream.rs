@@ -1,12 +1,15 @@
 //! Following all branches and tags, of histories as they really are.
 
+use std::fmt::Debug;
 use std::fs;
+use std::time::Duration;
 
 use plimsoll_domain::history::{Commits, History, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_scm::{FakeRepository, GitUpstream, LocalClone, Upstream, clone_at};
+use plimsoll_scm::{FakeRepository, Git, LocalClone, Repository as _, Upstream, clone_at};
+use tokio::time::timeout;
 
-use crate::source::{MAIN, Source, assert_fails};
+use crate::source::{GREEN, MAIN, Source, assert_fails};
 
 /// Keeps what an upstream has returned, as a node does.
 struct Follower<Of> {
@@ -33,12 +36,12 @@ impl<Of: Upstream> Follower<Of> {
     }
 }
 
-fn follow(source: &Source, location: &str) -> Follower<GitUpstream> {
-    Follower::new(GitUpstream::new(location, source.path("mirror"), None))
+fn follow(source: &Source, location: &str) -> Follower<Git> {
+    Follower::new(Git::new(location, source.path("mirror"), None))
 }
 
 /// The same repository twice, one after the other: at its path, and at a URL.
-fn by_path_and_url(format: &str) -> impl Iterator<Item = (Source, Follower<GitUpstream>)> {
+fn by_path_and_url(format: &str) -> impl Iterator<Item = (Source, Follower<Git>)> {
     ["", "file://"].into_iter().map(move |scheme| {
         let source = Source::with_format(format);
         let follower = follow(&source, &format!("{scheme}{}", source.location()));
@@ -270,4 +273,79 @@ async fn the_fake_is_followed_likewise() {
     assert_eq!((follower.title(&first).as_str(), follower.upstream.tag("v1").await), ("First", Ok(Some(first))));
     follower.upstream.set_reachable(false);
     assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "unreachable");
+}
+
+#[tokio::test]
+async fn a_queue_and_a_follower_fetch_each_commit_once() {
+    for (source, mut follower) in by_path_and_url("sha1") {
+        let packs = || fs::read_dir(source.path("mirror/objects/pack")).unwrap().count();
+        let first = source.commit("First");
+        assert!(follower.fetch().await);
+        let before = packs();
+        assert_eq!(follower.upstream.first_parents(MAIN, &first, 9).await.unwrap().len(), 1);
+        assert_eq!(packs(), before);
+
+        let second = source.commit("Second");
+        assert_eq!(follower.upstream.first_parents(MAIN, &second, 9).await.unwrap().len(), 2);
+        let before = packs();
+        assert!(follower.fetch().await);
+        assert_eq!((follower.title(&second).as_str(), packs()), ("Second", before));
+    }
+}
+
+#[tokio::test]
+async fn a_queue_promotes_beside_odd_tags_and_its_overwritten_head_is_not_followed() {
+    for (source, mut follower) in by_path_and_url("sha1") {
+        let [first, dropped] = ["First", "Dropped"].map(|title| source.commit(title));
+        follower.upstream.first_parents(MAIN, &dropped, 9).await.unwrap();
+        source.sh(&format!("git update-ref {MAIN} {first}; git tag tree main^{{tree}}; git tag blob main:file"));
+        let forced = source.commit("Forced");
+        source.sh("git tag -m a of-tree main^{tree}");
+        assert!(follower.fetch().await);
+        assert_eq!(follower.refs.branches, [("main".to_owned(), forced.clone())].into());
+        assert!(!follower.commits.contains(&dropped));
+        follower.upstream.move_ref(GREEN, None, &forced, MAIN).await.unwrap();
+        assert!(follower.fetch().await);
+        assert_eq!(follower.refs.branches["green"], forced);
+    }
+}
+
+#[tokio::test]
+async fn a_follower_goes_on_after_a_queue_has_rebuilt_the_mirror() {
+    let source = Source::new();
+    let mut follower = follow(&source, &source.location());
+    source.commit("First");
+    source.merge("refs/heads/side", &[], "Aside");
+    assert!(follower.fetch().await);
+    source.sh("rm -f ../mirror/objects/pack/*");
+    let head = source.commit("Second");
+    assert_eq!(follower.upstream.first_parents(MAIN, &head, 9).await.unwrap().len(), 2);
+    assert!(follower.fetch().await);
+    assert_eq!((follower.refs.branches.len(), follower.commits.len()), (2, 3));
+}
+
+/// Lets time pass at once, during which a poll must not end.
+async fn skip(time: Duration, poll: impl Future<Output: Debug>) {
+    tokio::time::pause();
+    timeout(time, poll).await.unwrap_err();
+    tokio::time::resume();
+}
+
+#[tokio::test]
+async fn a_poll_shares_the_listing_of_a_follower_only_if_that_comes_when_the_poll_is_due() {
+    for (listed_after_s, is_shared) in [(1_000, true), (500, false)] {
+        let source = Source::new();
+        let (git, listed) = (source.git(), source.commit("Listed"));
+        let mut poll = git.poll(&[MAIN, GREEN], Duration::from_secs(1_000));
+        skip(Duration::from_secs(listed_after_s), &mut poll).await;
+        git.fetch(&Refs::default(), &Commits::new(None)).await.unwrap();
+        let later = source.commit("Seen only by another request");
+        if !is_shared {
+            skip(Duration::from_secs(500), &mut poll).await;
+            tokio::time::pause();
+            tokio::time::advance(Duration::from_secs(101)).await;
+            tokio::time::resume();
+        }
+        assert_eq!(poll.await, Ok([(MAIN.to_owned(), if is_shared { listed } else { later })].into()));
+    }
 }

@@ -45,23 +45,25 @@ impl Poller {
         let branches: Vec<String> = self.queues.iter().map(|queue| queue.settings.branch_ref()).collect();
         let branches: Vec<&str> = branches.iter().map(String::as_str).collect();
         sleep(self.delay).await;
+        let source = &self.queues[0].source;
         let mut was_reachable = false;
+        let mut heads = source.refs(&branches).await;
         loop {
-            let heads = &self.queues[0].source.refs(&branches).await;
-            let polls = futures_util::stream::iter(self.queues.iter().zip(&branches));
-            let polling = polls.for_each_concurrent(INGESTS_MAX, |(queue, branch)| async move {
-                let polled = match heads {
-                    Ok(heads) => poll(queue, heads.get(*branch)).await,
-                    Err(error) => Err(error.clone().into()),
-                };
-                report_source(queue, polled.as_ref().err()).await;
-            });
             // A single failed request is not worth two events for each queue.
             if heads.is_ok() || !was_reachable {
+                let heads = &heads;
+                let polls = futures_util::stream::iter(self.queues.iter().zip(&branches));
+                let polling = polls.for_each_concurrent(INGESTS_MAX, |(queue, branch)| async move {
+                    let polled = match heads {
+                        Ok(heads) => poll(queue, heads.get(*branch)).await,
+                        Err(error) => Err(error.clone().into()),
+                    };
+                    report_source(queue, polled.as_ref().err()).await;
+                });
                 polling.await;
             }
             was_reachable = heads.is_ok();
-            sleep(self.interval).await;
+            heads = source.poll(&branches, self.interval).await;
         }
     }
 }
