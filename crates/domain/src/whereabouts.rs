@@ -1,15 +1,17 @@
-//! The names that join pull requests, commits and packages, to answer "where is my change?".
+//! The names that join pull requests, commits, packages and environments, to answer "where is my change?".
 //!
 //! They follow conventions: the URLs of forges, and subjects that end in a commit or a tag. Nothing that is derived from them is stored, so
 //! they can learn a new convention without a migration.
 
 mod commit_ref;
+mod environment_prefix;
 mod markdown;
 mod pull_request_name;
 mod tag_ref;
 mod version_text;
 
 pub use commit_ref::CommitRef;
+pub use environment_prefix::EnvironmentPrefix;
 pub use markdown::markdown_text;
 pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName};
 pub use tag_ref::TagRef;

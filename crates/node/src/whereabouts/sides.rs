@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName};
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::{CommitRef, TagRef};
+use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, TagRef};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{ComparisonSide, SideKind};
 
@@ -109,8 +109,8 @@ impl Sides<'_> {
 
     /// That of this very name, and then the one that the repository has under this name at its forge.
     pub(crate) fn environments_named(&self, name: &str) -> Result<Vec<Environment>, LedgerError> {
-        let at_forge = self.comparer.repository.name.as_ref().map(|repository| format!("{repository}/{name}"));
-        let names = [name.to_owned()].into_iter().chain(at_forge).filter_map(|name| EnvironmentName::parse(name).ok());
+        let at_forge = EnvironmentPrefix(self.comparer.repository.name.as_ref()).full_name(name);
+        let names = EnvironmentName::parse(name).into_iter().chain(at_forge);
         let mut found = Vec::new();
         for environment in names.filter_map(|name| self.environments.get(&name).transpose()) {
             let environment = environment?;

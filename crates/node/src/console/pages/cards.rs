@@ -1,6 +1,7 @@
 //! The cards of environments: what runs in each, and how many changes wait for it.
 
 use maud::{Markup, html};
+use plimsoll_domain::whereabouts::{EnvironmentPrefix, RepositoryName};
 use plimsoll_wire::http::v1::{ComparisonSide, Deployment, RolloutEnvironment, RolloutGap, SideKind};
 
 use crate::console::context::Context;
@@ -37,8 +38,7 @@ pub(super) fn list(context: &Context, environments: &[RolloutEnvironment]) -> Ma
 
 /// `production` for a forge's `acme/web/production`.
 pub(super) fn short_name(RolloutEnvironment { name, repository, .. }: &RolloutEnvironment) -> &str {
-    let rest = repository.as_ref().and_then(|repository| name.strip_prefix(repository)?.strip_prefix('/'));
-    rest.filter(|rest| !rest.is_empty()).unwrap_or(name)
+    EnvironmentPrefix(repository.as_deref().map(RepositoryName::new).as_ref()).short_name(name).unwrap_or(name)
 }
 
 /// The release of a deployment, or else its commit, its image or its package.
