@@ -28,6 +28,7 @@ mod rollout;
 pub(crate) mod routes;
 mod search;
 pub(crate) mod sides;
+mod source;
 #[cfg(test)]
 mod tests;
 mod trail;

@@ -2,15 +2,15 @@
 //!
 //! The first request reads them from the ledger's state. Later ones read only the events since.
 
+use plimsoll_domain::history::has_version;
+use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::history::has_version;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
-use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -48,14 +48,14 @@ pub(crate) struct Build {
     pub(crate) created_by: Sequence,
 }
 
-/// What the subject of a package or a deployment ends in.
+/// The commit or tag that the subject of a package or a deployment ends in.
 pub(crate) enum Source {
     Commit(CommitRef),
     Tag(TagRef),
 }
 
 impl Source {
-    /// A tag is looked up for each answer. So one without a version, such as `nightly`, does not count: it moves.
+    /// A tag is looked up for each answer. So a tag without a version, such as `nightly`, does not count: it moves.
     pub(crate) fn of(subject: &str) -> Option<Self> {
         let tag = || TagRef::parse(subject).filter(|named| has_version(&named.tag));
         CommitRef::at_end_of(subject).map(Self::Commit).or_else(|| tag().map(Self::Tag))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
 use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
+use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
 use thiserror::Error;
@@ -38,20 +38,7 @@ pub(crate) enum CompareError {
 impl Comparer {
     /// The commit that the subject of a deployment names, if it is one of this repository.
     pub(crate) fn commit_of(&self, repositories: &Repositories, subject: &Subject) -> Option<Vertex> {
-        let Self { repository, history } = self;
-        let is_own = |name: &RepositoryName| {
-            repositories.named(&repository.settings.tenant, name).is_some_and(|named| Arc::ptr_eq(named, repository))
-        };
-        let commit = match Source::of(subject.as_str())? {
-            Source::Commit(commit)
-                if commit.named().is_some_and(is_own) || commit.may_be_in(repository.name.as_ref()) =>
-            {
-                history.find(commit.digits())
-            }
-            Source::Tag(tag) if is_own(&tag.repository) => history.find(history.tagged(&tag.tag)?.as_str()),
-            _ => None,
-        };
-        commit.filter(|commit| !history.is_stub(*commit))
+        Source::of(subject.as_str())?.commit_in(repositories, &self.repository, &self.history)
     }
 
     /// Those that arrive, and then those that leave, each oldest first.

@@ -1,14 +1,13 @@
 //! The steps after the merge: which packages contain a change, and where it runs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use plimsoll_domain::history::{Finding, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Deployment, Environment};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_domain::whereabouts::{CommitRef, RepositoryName};
+use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
@@ -95,25 +94,14 @@ impl Built<'_, '_> {
 impl<'a, 'b> Delivery<'a, 'b> {
     /// `None` if the build is not known to be of the change's repository.
     fn built_from(&self, source: &Source) -> Option<Built<'a, 'b>> {
-        let named = |name: &RepositoryName| self.lookup.named(name);
-        let repository = match source {
-            Source::Commit(commit) => commit.named().and_then(named),
-            Source::Tag(tag) => Some(named(&tag.repository)?),
-        };
-        let is_its = |trail: &&Trail<'_>| repository.is_some_and(|named| Arc::ptr_eq(named, trail.repository));
+        let repositories = self.lookup.repositories;
+        let is_named = |trail: &&Trail<'_>| source.names(repositories, trail.repository);
         let known = self.trails.iter().find_map(|trail| {
-            let history = &trail.history;
-            let commit = match source {
-                Source::Commit(commit) if is_its(&trail) || commit.may_be_in(trail.repository.name.as_ref()) => {
-                    history.find(commit.digits())?
-                }
-                Source::Tag(tag) if is_its(&trail) => history.find(history.tagged(&tag.tag)?.as_str())?,
-                _ => return None,
-            };
-            (!history.is_stub(commit)).then(|| Built::Known(trail, commit, trail.reach.at(commit)))
+            let commit = source.commit_in(repositories, trail.repository, &trail.history)?;
+            Some(Built::Known(trail, commit, trail.reach.at(commit)))
         });
         let is_same = matches!((source, &self.commit), (Source::Commit(built), Some(own)) if own.is_same(built));
-        known.or(is_same.then_some(Built::Same)).or_else(|| self.trails.iter().find(is_its).map(Built::Unknown))
+        known.or(is_same.then_some(Built::Same)).or_else(|| self.trails.iter().find(is_named).map(Built::Unknown))
     }
 
     /// Returns whether the repository has packages, and none of them has the change.
