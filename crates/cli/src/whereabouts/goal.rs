@@ -91,27 +91,17 @@ impl Goal {
         }
     }
 
-    pub(super) fn steps<'a>(&'a self, answer: &'a Whereabouts) -> impl Iterator<Item = &'a WhereStep> {
+    pub(super) fn steps<'a>(&self, answer: &'a Whereabouts) -> impl Iterator<Item = &'a WhereStep> {
         let (kind, name) = match self {
             Self::Green(queue) => (StepKind::Validated, queue.as_ref()),
-            Self::Released => (StepKind::Released, None),
+            Self::Released => return Vec::from_iter(answer.lasting_releases()).into_iter(),
             Self::Running(environment) => (StepKind::Running, Some(environment)),
         };
-        let has_very_name = answer.steps.iter().any(|step| step.kind() == kind && step.name.as_ref() == name);
-        let name_of = move |step: &'a WhereStep| if has_very_name { &step.name } else { &step.short_name };
-        let counts = move |(place, step): &(usize, &'a WhereStep)| {
-            step.kind() == kind
-                && name.is_none_or(|name| name_of(step).as_ref() == Some(name))
-                && (kind != StepKind::Released || is_lasting_release(step, answer.steps.get(place + 1)))
-        };
-        answer.steps.iter().enumerate().filter(counts).map(|(_, step)| step)
+        let of_kind = answer.steps.iter().filter(|step| step.kind() == kind);
+        let has_very_name = of_kind.clone().any(|step| step.name.as_ref() == name);
+        let name_of = |step: &'a WhereStep| if has_very_name { &step.name } else { &step.short_name };
+        Vec::from_iter(of_kind.filter(|step| name.is_none() || name_of(step).as_ref() == name)).into_iter()
     }
-}
-
-/// The tag that reverts a release is the step right after it.
-fn is_lasting_release(step: &WhereStep, next: Option<&WhereStep>) -> bool {
-    step.state() == StepState::Released
-        && !next.is_some_and(|next| next.kind() == StepKind::Released && next.state() == StepState::Reverted)
 }
 
 fn why_unreleased(answer: &Whereabouts) -> String {

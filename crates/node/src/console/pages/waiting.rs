@@ -25,7 +25,7 @@ pub(super) fn summary(context: &Context, found: &Whereabouts) -> Markup {
     let merge = Stage::Merge.of(found).last();
     let merged =
         html! { "Merged" @if let Some(at) = merge.and_then(|merge| merge.at.as_deref()) { " " (context.ago(at)) } };
-    let releases = releases(found);
+    let releases: Vec<_> = found.lasting_releases().filter_map(|step| step.name.as_deref()).collect();
     let waits = found.waiting_for.as_ref().map(WaitingFor::kind);
     html! {
         @match (waits, merge.map(WhereStep::state)) {
@@ -76,17 +76,6 @@ pub(super) fn explanation(context: &Context, found: &Whereabouts, stage: Stage) 
     // The rows below it already say what each environment runs, and that a pull request is open.
     let is_news = stage != Stage::Running && awaited.is_none_or(|step| step.state() != StepState::Open);
     html! { div.fact { p.lead { b { (headline) } } @if is_news { p { (builds::with_age(context, &words::sentence(waiting.reason()))) } } } }
-}
-
-/// The releases that have the change. The tag that reverts one is the step right after it.
-fn releases(found: &Whereabouts) -> Vec<&str> {
-    let steps = Stage::Released.of(found);
-    let following = steps.clone().skip(1).map(|next| Some(next.state())).chain([None]);
-    steps
-        .zip(following)
-        .filter(|(step, next)| step.state() == StepState::Released && *next != Some(StepState::Reverted))
-        .filter_map(|(step, _)| step.name.as_deref())
-        .collect()
 }
 
 /// The names of the environments that run the change, and of those that do not.

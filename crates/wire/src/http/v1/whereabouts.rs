@@ -179,6 +179,19 @@ typed_fields! {
     WhereMatch.kind: MatchKind;
 }
 
+impl Whereabouts {
+    /// The steps of the releases that have the change, without pre-releases and without releases whose line has reverted it since.
+    ///
+    /// Nodes of all versions list the tag that reverts a release right after that release. Of `v2.0` (released), `v2.0.1` (reverted)
+    /// and `v1.1` (released), only `v1.1` lasts.
+    pub fn lasting_releases(&self) -> impl Iterator<Item = &WhereStep> {
+        let tags = self.steps.iter().filter(|step| step.kind() == StepKind::Released);
+        let next_states = tags.clone().skip(1).map(|next| Some(next.state())).chain([None]);
+        let unreverted = tags.zip(next_states).filter(|(_, next)| *next != Some(StepState::Reverted));
+        unreverted.map(|(step, _)| step).filter(|step| step.state() == StepState::Released)
+    }
+}
+
 impl WhereStep {
     /// The field `state` as an enum. The status of an artifact is a user's text, and so [`StepState::Other`].
     #[must_use]
@@ -192,5 +205,33 @@ impl WaitingFor {
     #[must_use]
     pub fn reason(&self) -> &str {
         self.reason.as_deref().unwrap_or(&self.message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_lasts_unless_the_next_tag_reverts_it() {
+        // Each step is its kind, state and name.
+        for (steps, lasting) in [
+            (&["merged merged main", "released released v1.0"][..], &["v1.0"][..]),
+            (&["released pre_release v1.0-rc.1"], &[]),
+            (&["released released v1.0", "released reverted v1.0.1"], &[]),
+            (&["released released v1.0", "running reverted lts"], &["v1.0"]),
+            (&["released released v2.0", "released reverted v2.0.1", "released released v1.1"], &["v1.1"]),
+            (&["released released v2.0", "released released v1.1", "released reverted v1.1.1"], &["v2.0"]),
+            (&["tracked released spec-1"], &[]),
+        ] {
+            let step = |text: &&str| {
+                let words: Vec<_> = text.split(' ').map(str::to_owned).collect();
+                let [kind, state, name] = words.try_into().unwrap();
+                WhereStep { kind, state, name: Some(name), ..WhereStep::default() }
+            };
+            let answer = Whereabouts { steps: steps.iter().map(step).collect(), ..Whereabouts::default() };
+            let found: Vec<_> = answer.lasting_releases().filter_map(|step| step.name.as_deref()).collect();
+            assert_eq!(found, lasting, "{steps:?}");
+        }
     }
 }
