@@ -7,7 +7,7 @@ use plimsoll_domain::history::{History, Presence, Reach};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::markdown_text;
 
-use crate::whereabouts::evidence::doubt;
+use crate::whereabouts::explanation::doubt;
 use crate::whereabouts::sides::DeployedCommit;
 
 /// An environment with its latest deployments, newest first.

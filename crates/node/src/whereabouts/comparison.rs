@@ -10,7 +10,7 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
 use thiserror::Error;
 
-use super::evidence::{doubt, evidence, undone_revert};
+use super::explanation::{doubt, evidence, undone_revert};
 use super::reported_merges::{LedgerMerges, with_changes};
 use super::verdict::validation;
 use crate::packages::package_index::Source;

@@ -13,8 +13,8 @@ use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
+use super::answer_builder::stale;
 use super::comparison::{CompareError, Comparer};
-use super::report::stale;
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;

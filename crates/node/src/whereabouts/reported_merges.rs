@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 
-use super::change::number_of;
+use super::asked_change::number_of;
 use crate::repositories::followed::Followed;
 
 pub(crate) struct LedgerMerges<'a> {

@@ -13,7 +13,7 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
-use super::change::number_of;
+use super::asked_change::number_of;
 use super::lookup::{Lookup, LookupError, pull_request_of};
 
 /// The most matches that are listed.

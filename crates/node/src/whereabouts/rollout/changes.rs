@@ -16,9 +16,9 @@ use crate::http::error::ApiError;
 use crate::http::extract::Query;
 use crate::http::ledger::Reading;
 use crate::repositories::followed::{Followed, View};
+use crate::whereabouts::answer_builder::stale;
 use crate::whereabouts::comparison::Comparer;
-use crate::whereabouts::evidence::{doubt, evidence};
-use crate::whereabouts::report::stale;
+use crate::whereabouts::explanation::{doubt, evidence};
 use crate::whereabouts::sides::{Side, Sides};
 
 /// Titles have no index, so a search reads this many changes of each repository.

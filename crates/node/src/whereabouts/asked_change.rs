@@ -13,7 +13,7 @@ use crate::repositories::followed::Followed;
 
 /// The change that an answer is about.
 #[derive(Debug, Default)]
-pub(super) struct Change {
+pub(super) struct AskedChange {
     pub(super) pull_request: Option<PullRequestId>,
     /// The ledger's record of that pull request.
     pub(super) record: Option<PullRequest>,
@@ -25,7 +25,7 @@ pub(super) struct Change {
     pub(super) package: Option<Package>,
 }
 
-impl Change {
+impl AskedChange {
     pub(super) fn of_pull_request(lookup: &Lookup<'_>, mut id: PullRequestId) -> Result<Self, LedgerError> {
         if let (Some(name), None) = (&id.name, &id.url) {
             id.url = only(lookup.urls_of(name)?);

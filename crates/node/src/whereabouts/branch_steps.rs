@@ -6,10 +6,10 @@ use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 
-use super::change::Change;
+use super::answer_builder::{AnswerBuilder, Need};
+use super::asked_change::AskedChange;
+use super::located_change::LocatedChange;
 use super::lookup::Lookup;
-use super::report::{Need, Report};
-use super::trail::Trail;
 use super::verdict::{Validation, validation};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 use crate::validation::verdicts::Verdicts;
@@ -18,8 +18,8 @@ use crate::validation::verdicts::Verdicts;
 const WORDS_OF_RELEASE_BRANCHES: [&str; 5] = ["release", "stable", "maint", "develop", "lts"];
 
 /// A branch that has a change, or had it.
-pub(super) struct Landing<'a> {
-    trail: &'a Trail<'a>,
+pub(super) struct ChangeOnBranch<'a> {
+    located: &'a LocatedChange<'a>,
     branch: &'a str,
     queue: Option<&'a QueueHandle>,
     /// The head of the queue's line.
@@ -33,67 +33,67 @@ pub(super) struct Landing<'a> {
 
 pub(super) async fn add_steps<'a>(
     lookup: &Lookup<'_>,
-    change: &Change,
-    trails: &'a [Trail<'a>],
-    report: &mut Report,
-) -> Result<Vec<Landing<'a>>, LedgerError> {
-    let mut landings = Vec::new();
-    for trail in trails {
-        report.title.get_or_insert_with(|| trail.history.title(trail.reach.origin).to_owned());
-        landings.extend(landings_of(trail).await?);
+    change: &AskedChange,
+    locations: &'a [LocatedChange<'a>],
+    answer: &mut AnswerBuilder,
+) -> Result<Vec<ChangeOnBranch<'a>>, LedgerError> {
+    let mut branches = Vec::new();
+    for located in locations {
+        answer.title.get_or_insert_with(|| located.history.title(located.reach.origin).to_owned());
+        branches.extend(branches_of(located).await?);
     }
-    report.title.take_if(|title| title.is_empty());
-    if landings.is_empty() {
-        add_pull_request(lookup, change, trails.is_empty(), report)?;
+    answer.title.take_if(|title| title.is_empty());
+    if branches.is_empty() {
+        add_pull_request(lookup, change, locations.is_empty(), answer)?;
     }
-    add_merges(&landings, report);
-    add_validations(&landings, report);
-    trails.iter().for_each(|trail| add_releases(trail, report));
-    Ok(landings)
+    add_merges(&branches, answer);
+    add_validations(&branches, answer);
+    locations.iter().for_each(|located| add_releases(located, answer));
+    Ok(branches)
 }
 
 /// The validation of a change for a project: in a queue where it is green, or else in the first that has it.
 pub(super) async fn project_validation<'a>(
-    landings: &'a [Landing<'_>],
+    branches: &'a [ChangeOnBranch<'_>],
     project: &ProjectName,
 ) -> Result<Option<(&'a str, Validation)>, LedgerError> {
     let mut all = Vec::new();
-    for landing in landings {
-        all.extend(landing.validation_for(Some(project)).await?.map(|validation| (landing.name(), validation)));
+    for on_branch in branches {
+        all.extend(on_branch.validation_for(Some(project)).await?.map(|validation| (on_branch.name(), validation)));
     }
     Ok(all.into_iter().min_by_key(|(_, validation)| validation.state != StepState::Green))
 }
 
 /// The branches of the queues, and then the others that are shown.
-async fn landings_of<'a>(trail: &'a Trail<'a>) -> Result<Vec<Landing<'a>>, LedgerError> {
-    let Trail { repository, history, heads, .. } = trail;
+async fn branches_of<'a>(located: &'a LocatedChange<'a>) -> Result<Vec<ChangeOnBranch<'a>>, LedgerError> {
+    let LocatedChange { repository, history, heads, .. } = located;
     let is_current = repository.status().error.is_none();
-    let mut landings = Vec::new();
+    let mut branches = Vec::new();
     for (queue, ingested) in repository.queues.iter().zip(heads) {
         let branch = queue.settings.branch.as_str();
         let ingested = ingested.as_ref().and_then(|head| history.find(head.as_str()));
         let is_ahead = |fetched: &Vertex| ingested.is_none_or(|old| is_current && history.is_ancestor(old, *fetched));
         let head = history.branches().get(branch).copied().filter(is_ahead).or(ingested);
-        if let Some(landing) = head.and_then(|head| Landing::on(trail, branch, head)) {
-            landings.push(landing.with_queue(queue, ingested).await?);
+        if let Some(on_branch) = head.and_then(|head| ChangeOnBranch::on(located, branch, head)) {
+            branches.push(on_branch.with_queue(queue, ingested).await?);
         }
     }
     let settings = &repository.settings;
-    let own = settings.shows_default_branch.then(|| branch_with_original(trail)).flatten();
+    let own = settings.shows_default_branch.then(|| branch_with_original(located)).flatten();
     let is_shown = |branch: &str| {
         (settings.shows_default_branch && [history.default_branch(), own].contains(&Some(branch)))
             || settings.branches.iter().any(|pattern| matches_pattern(pattern, branch))
     };
     for (branch, head) in history.branches().iter().filter(|(branch, _)| is_shown(branch)) {
         if repository.queues.iter().all(|queue| queue.settings.branch != *branch) {
-            landings.extend(Landing::on(trail, branch, *head));
+            branches.extend(ChangeOnBranch::on(located, branch, *head));
         }
     }
-    Ok(landings)
+    Ok(branches)
 }
 
 /// The branch that a change was merged into, if the default branch lacks it. Branches that were forked from that one have longer names.
-fn branch_with_original<'a>(Trail { history, reach, .. }: &'a Trail<'_>) -> Option<&'a str> {
+fn branch_with_original<'a>(LocatedChange { history, reach, .. }: &'a LocatedChange<'_>) -> Option<&'a str> {
     let has_it = |head: &Vertex| reach.at(*head).has_original;
     if history.default_branch().and_then(|name| history.branches().get(name)).is_some_and(has_it) {
         return None;
@@ -104,11 +104,11 @@ fn branch_with_original<'a>(Trail { history, reach, .. }: &'a Trail<'_>) -> Opti
     branches.min_by_key(|name| (!is_of_release(name), name.len()))
 }
 
-impl<'a> Landing<'a> {
-    fn on(trail: &'a Trail<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
-        let (turns, at_head) = (trail.reach.turns(head), trail.reach.at(head));
+impl<'a> ChangeOnBranch<'a> {
+    fn on(located: &'a LocatedChange<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
+        let (turns, at_head) = (located.reach.turns(head), located.reach.at(head));
         (!turns.is_empty()).then_some(Self {
-            trail,
+            located,
             branch,
             queue: None,
             ingested: None,
@@ -135,7 +135,7 @@ impl<'a> Landing<'a> {
 
     /// Where the change has last entered the queue's line.
     fn position(&self, state: &LocalState<'_>) -> Result<Option<LinePosition>, LedgerError> {
-        let (history, (turn, finding)) = (&self.trail.history, self.turns[self.turns.len() - 1]);
+        let (history, (turn, finding)) = (&self.located.history, self.turns[self.turns.len() - 1]);
         // After `git pull` and a push, the line still has commits that git now counts as merged.
         let kept = finding.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
         if let Some(position) = kept.or(state.location(&history.id(turn))?.map(|location| location.position)) {
@@ -150,29 +150,30 @@ impl<'a> Landing<'a> {
     }
 }
 
-fn add_merges(landings: &[Landing<'_>], report: &mut Report) {
-    let is_reverted_everywhere = landings.iter().all(|landing| landing.at_head.presence != Presence::Present);
-    for landing @ Landing { trail, branch, turns, at_head, .. } in landings {
-        let name = landing.name();
+fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
+    let is_reverted_everywhere = branches.iter().all(|on_branch| on_branch.at_head.presence != Presence::Present);
+    for on_branch @ ChangeOnBranch { located, branch, turns, at_head, .. } in branches {
+        let name = on_branch.name();
         for (place, &(commit, finding)) in (1..).zip(turns) {
-            let (id, at) = (trail.history.id(commit), trail.history.committed_at(commit));
+            let (id, at) = (located.history.id(commit), located.history.committed_at(commit));
             let state = if finding.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
-            let step = report.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
+            let step = answer.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
             (step.name, step.branch) = (Some(name.to_owned()), Some((*branch).to_owned()));
             step.commit = Some(id.to_string());
             let is_last = place == turns.len();
-            trail.explain(step, Finding { doubt: at_head.doubt.filter(|_| is_last), ..finding });
+            located.explain(step, Finding { doubt: at_head.doubt.filter(|_| is_last), ..finding });
             if is_last && is_reverted_everywhere {
-                report.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
+                answer.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
             }
         }
     }
 }
 
-fn add_validations(landings: &[Landing<'_>], report: &mut Report) {
-    let is_green = |landing: &Landing<'_>| landing.validation.as_ref().is_some_and(|one| one.state == StepState::Green);
-    let need = if landings.iter().any(is_green) { Need::AnotherValidation } else { Need::Validation };
-    for Landing { trail, queue, at_head, validation, .. } in landings {
+fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
+    let is_green =
+        |on_branch: &ChangeOnBranch<'_>| on_branch.validation.as_ref().is_some_and(|one| one.state == StepState::Green);
+    let need = if branches.iter().any(is_green) { Need::AnotherValidation } else { Need::Validation };
+    for ChangeOnBranch { located, queue, at_head, validation, .. } in branches {
         let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
         let queue = &queue.settings.name;
         let (state, since, message, reason) = match validation {
@@ -181,38 +182,38 @@ fn add_validations(landings: &[Landing<'_>], report: &mut Report) {
             }
             None => (StepState::NeverChecked, None, format!("on {queue}"), "the queue has not ingested it yet"),
         };
-        let step = report.add(StepKind::Validated, state, since, message);
+        let step = answer.add(StepKind::Validated, state, since, message);
         step.name = Some(queue.to_string());
         step.commit = validation.as_ref().map(|validation| validation.commit.to_string());
         step.request_id = validation.as_ref().and_then(|validation| Some(validation.request?.id(queue)));
-        trail.add_doubt(step, *at_head);
+        located.add_doubt(step, *at_head);
         if state != StepState::Green {
-            report.wait_for(need, Some(queue.as_str()), reason);
+            answer.wait_for(need, Some(queue.as_str()), reason);
         }
     }
 }
 
-fn add_releases(trail: &Trail<'_>, report: &mut Report) {
-    for release in trail.history.releases(&trail.reach) {
+fn add_releases(located: &LocatedChange<'_>, answer: &mut AnswerBuilder) {
+    for release in located.history.releases(&located.reach) {
         let state = match release.finding.presence {
             Presence::Present if release.is_pre_release => StepState::PreRelease,
             Presence::Present => StepState::Released,
             Presence::Reverted | Presence::Absent => StepState::Reverted,
         };
-        let at = trail.history.committed_at(release.commit);
-        let step = report.add(StepKind::Released, state, Some(at), release.tag.to_owned());
+        let at = located.history.committed_at(release.commit);
+        let step = answer.add(StepKind::Released, state, Some(at), release.tag.to_owned());
         step.name = Some(release.tag.to_owned());
-        step.commit = Some(trail.history.id(release.commit).to_string());
-        trail.explain(step, release.finding);
+        step.commit = Some(located.history.id(release.commit).to_string());
+        located.explain(step, release.finding);
     }
 }
 
 /// What was reported of a pull request that is on no branch that is shown.
 fn add_pull_request(
     lookup: &Lookup<'_>,
-    change: &Change,
+    change: &AskedChange,
     is_unknown_to_git: bool,
-    report: &mut Report,
+    answer: &mut AnswerBuilder,
 ) -> Result<(), LedgerError> {
     let followed = change.followed(lookup);
     let queue = followed.and_then(|followed| followed.queues.first()).map(|queue| queue.settings.name.as_str());
@@ -221,8 +222,8 @@ fn add_pull_request(
         (Some(merge), _) => (PullRequestState::Merged, Some(merge.reported_at)),
         (None, Some(known)) => (known.state, ledger.event(tenant, known.since)?.map(|event| event.origin.created_at)),
         (None, None) => {
-            if followed.is_some() && is_unknown_to_git && !report.is_empty() {
-                report.wait_for(Need::Merge, None, "no merge commit was reported, and no commit has the number");
+            if followed.is_some() && is_unknown_to_git && !answer.is_empty() {
+                answer.wait_for(Need::Merge, None, "no merge commit was reported, and no commit has the number");
             }
             return Ok(());
         }
@@ -233,16 +234,16 @@ fn add_pull_request(
     if let Some(repository) = change.repository().filter(|_| followed.is_none() && has_unnamed_queue()) {
         message = format!("{message} (no queue has repository = \"{repository}\")");
     }
-    report.add(StepKind::Merged, StepState::of(state.name()), since, message).commit = commit.map(ToString::to_string);
+    answer.add(StepKind::Merged, StepState::of(state.name()), since, message).commit = commit.map(ToString::to_string);
     match (state, queue, commit) {
-        (PullRequestState::Open, ..) => report.wait_for(Need::Merge, None, "the pull request is open"),
+        (PullRequestState::Open, ..) => answer.wait_for(Need::Merge, None, "the pull request is open"),
         (PullRequestState::Merged, Some(queue), Some(commit)) => {
             let reason = format!("{} is not among the commits that the queue knows", commit.short());
-            report.wait_for(Need::Validation, Some(queue), &reason);
+            answer.wait_for(Need::Validation, Some(queue), &reason);
         }
         (PullRequestState::Merged, Some(queue), None) => {
             let reason = "no commit on its branch has the number of the pull request, and no merge commit was reported";
-            report.wait_for(Need::Validation, Some(queue), reason);
+            answer.wait_for(Need::Validation, Some(queue), reason);
         }
         (PullRequestState::Merged, None, _) | (PullRequestState::Closed, ..) => {}
     }

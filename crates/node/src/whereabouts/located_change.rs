@@ -10,8 +10,8 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 
-use super::change::{Change, number_of};
-use super::evidence::{doubt, evidence};
+use super::asked_change::{AskedChange, number_of};
+use super::explanation::{doubt, evidence};
 use super::lookup::Lookup;
 use crate::repositories::followed::{Followed, View};
 
@@ -19,7 +19,7 @@ use crate::repositories::followed::{Followed, View};
 const REPORT_LEAD: Duration = Duration::from_secs(5);
 
 /// A change in one repository.
-pub(super) struct Trail<'a> {
+pub(super) struct LocatedChange<'a> {
     pub(super) repository: &'a Arc<Followed>,
     pub(super) history: Arc<History>,
     /// Those of the repository's queues.
@@ -27,9 +27,9 @@ pub(super) struct Trail<'a> {
     pub(super) reach: Reach,
 }
 
-impl<'a> Trail<'a> {
+impl<'a> LocatedChange<'a> {
     /// One for each repository that has the change. Forks share their commits.
-    pub(super) async fn all_of(lookup: &Lookup<'a>, change: &Change) -> Result<Vec<Self>, LedgerError> {
+    pub(super) async fn all_of(lookup: &Lookup<'a>, change: &AskedChange) -> Result<Vec<Self>, LedgerError> {
         let own = change.repository().and_then(|name| lookup.named(name));
         let repositories = match (&change.asked_commit, own, &change.merge) {
             (Some(asked), ..) => lookup.that_may_have(asked),
@@ -38,13 +38,13 @@ impl<'a> Trail<'a> {
             (None, None, Some(_)) => lookup.followed().iter().collect(),
             (None, None, None) => Vec::new(),
         };
-        let mut trails = Vec::new();
+        let mut locations = Vec::new();
         for repository in &repositories {
             let View { history, heads } = lookup.view(repository).await?;
             let reach = follow(&history, change, own.is_some());
-            trails.extend(reach.map(|reach| Self { repository, history, heads, reach }));
+            locations.extend(reach.map(|reach| Self { repository, history, heads, reach }));
         }
-        if trails.is_empty() {
+        if locations.is_empty() {
             match (&change.asked_commit, &change.merge, &change.record) {
                 (None, Some(merge), _) => {
                     repositories.into_iter().for_each(|one| miss_if_newer(lookup, one, merge.reported_at));
@@ -54,7 +54,7 @@ impl<'a> Trail<'a> {
                 _ => lookup.miss(repositories),
             }
         }
-        Ok(trails)
+        Ok(locations)
     }
 
     /// Gives a step the evidence and the doubt of a finding, in its fields and in its message.
@@ -93,7 +93,7 @@ pub(super) fn miss_if_newer<'a>(lookup: &Lookup<'a>, repository: &'a Arc<Followe
 }
 
 /// A reported merge commit goes before the numbers in messages. Those count only in the pull request's own repository.
-fn follow(history: &History, change: &Change, is_own: bool) -> Option<Reach> {
+fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Reach> {
     if let Some(asked) = &change.asked_commit {
         return Some(history.follow_commit(history.find(asked.digits())?));
     }

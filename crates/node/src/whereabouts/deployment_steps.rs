@@ -12,11 +12,11 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{StepKind, StepState};
 use tokio::task::yield_now;
 
-use super::change::Change;
-use super::landing::{Landing, project_validation};
+use super::answer_builder::{AnswerBuilder, Need};
+use super::asked_change::AskedChange;
+use super::branch_steps::{ChangeOnBranch, project_validation};
+use super::located_change::{LocatedChange, miss_if_newer};
 use super::lookup::Lookup;
-use super::report::{Need, Report};
-use super::trail::{Trail, miss_if_newer};
 use super::verdict::Validation;
 use crate::environments::order::short_name;
 use crate::packages::package_index::Source;
@@ -30,20 +30,20 @@ const DEPLOYMENTS_MAX: usize = 30;
 /// What is known of the commit of a build.
 #[derive(Clone, Copy)]
 enum Built<'a, 'b> {
-    Known(&'b Trail<'a>, Vertex, Finding),
+    Known(&'b LocatedChange<'a>, Vertex, Finding),
     /// It is the very commit or package that was asked for, and in no history.
     Same,
     /// It is of the change's repository, whose history lacks it.
-    Unknown(&'b Trail<'a>),
+    Unknown(&'b LocatedChange<'a>),
 }
 
 /// A change with the repositories that have it.
-struct Delivery<'a, 'b> {
+struct DeploymentSteps<'a, 'b> {
     lookup: &'b Lookup<'a>,
     commit: Option<CommitRef>,
     package: Option<&'b Package>,
-    trails: &'b [Trail<'a>],
-    landings: &'b [Landing<'b>],
+    locations: &'b [LocatedChange<'a>],
+    branches: &'b [ChangeOnBranch<'b>],
 }
 
 /// The verdict that an environment with a project waits for.
@@ -66,19 +66,20 @@ impl ProjectGate<'_> {
 
 pub(super) async fn add_steps<'a>(
     lookup: &Lookup<'a>,
-    change: &Change,
-    trails: &[Trail<'a>],
-    landings: &[Landing<'_>],
-    report: &mut Report,
+    change: &AskedChange,
+    locations: &[LocatedChange<'a>],
+    branches: &[ChangeOnBranch<'_>],
+    answer: &mut AnswerBuilder,
 ) -> Result<(), LedgerError> {
-    let delivery = Delivery { lookup, commit: change.commit(), package: change.package.as_ref(), trails, landings };
-    if delivery.commit.is_none() && delivery.package.is_none() && trails.is_empty() {
+    let steps =
+        DeploymentSteps { lookup, commit: change.commit(), package: change.package.as_ref(), locations, branches };
+    if steps.commit.is_none() && steps.package.is_none() && locations.is_empty() {
         return Ok(());
     }
-    if delivery.add_packages(report).await? {
-        report.wait_for(Need::Package, None, "no package of its repository contains it yet");
+    if steps.add_packages(answer).await? {
+        answer.wait_for(Need::Package, None, "no package of its repository contains it yet");
     }
-    delivery.add_environments(report).await
+    steps.add_environments(answer).await
 }
 
 impl Built<'_, '_> {
@@ -91,21 +92,21 @@ impl Built<'_, '_> {
     }
 }
 
-impl<'a, 'b> Delivery<'a, 'b> {
+impl<'a, 'b> DeploymentSteps<'a, 'b> {
     /// `None` if the build is not known to be of the change's repository.
     fn built_from(&self, source: &Source) -> Option<Built<'a, 'b>> {
         let repositories = self.lookup.repositories;
-        let is_named = |trail: &&Trail<'_>| source.names(repositories, trail.repository);
-        let known = self.trails.iter().find_map(|trail| {
-            let commit = source.commit_in(repositories, trail.repository, &trail.history)?;
-            Some(Built::Known(trail, commit, trail.reach.at(commit)))
+        let is_named = |located: &&LocatedChange<'_>| source.names(repositories, located.repository);
+        let known = self.locations.iter().find_map(|located| {
+            let commit = source.commit_in(repositories, located.repository, &located.history)?;
+            Some(Built::Known(located, commit, located.reach.at(commit)))
         });
         let is_same = matches!((source, &self.commit), (Source::Commit(built), Some(own)) if own.is_same(built));
-        known.or(is_same.then_some(Built::Same)).or_else(|| self.trails.iter().find(is_named).map(Built::Unknown))
+        known.or(is_same.then_some(Built::Same)).or_else(|| self.locations.iter().find(is_named).map(Built::Unknown))
     }
 
     /// Returns whether the repository has packages, and none of them has the change.
-    async fn add_packages(&self, report: &mut Report) -> Result<bool, LedgerError> {
+    async fn add_packages(&self, answer: &mut AnswerBuilder) -> Result<bool, LedgerError> {
         let Lookup { tenant, consensus, indexes, .. } = self.lookup;
         let mut first_by_name = BTreeMap::new();
         let mut has_packages = false;
@@ -122,17 +123,17 @@ impl<'a, 'b> Delivery<'a, 'b> {
         shown.sort_unstable();
         for (_, id) in shown.iter().take(PACKAGES_MAX) {
             if let Some(package) = consensus.ledger().package(tenant, *id)? {
-                add_package(&package, report);
+                add_package(&package, answer);
             }
         }
         Ok(has_packages && shown.is_empty())
     }
 
-    async fn add_environments(&self, report: &mut Report) -> Result<(), LedgerError> {
+    async fn add_environments(&self, answer: &mut AnswerBuilder) -> Result<(), LedgerError> {
         for environment in &self.lookup.environments.in_order().await? {
             if let Some(built) = self.of_deployment(&environment.current) {
                 let gate = if built.has_change() { None } else { self.gate_of(environment).await? };
-                self.add_environment(environment, built, gate.as_ref(), report)?;
+                self.add_environment(environment, built, gate.as_ref(), answer)?;
                 // Its history may have been read.
                 yield_now().await;
             }
@@ -142,7 +143,7 @@ impl<'a, 'b> Delivery<'a, 'b> {
 
     async fn gate_of(&self, environment: &Environment) -> Result<Option<ProjectGate<'_>>, LedgerError> {
         let Some(project) = self.lookup.environments.project_of(environment) else { return Ok(None) };
-        let found = project_validation(self.landings, project).await?;
+        let found = project_validation(self.branches, project).await?;
         Ok(found.map(|(queue, validation)| ProjectGate { project, queue, validation }))
     }
 
@@ -158,25 +159,27 @@ impl<'a, 'b> Delivery<'a, 'b> {
         environment: &Environment,
         built: Built<'a, 'b>,
         gate: Option<&ProjectGate<'_>>,
-        report: &mut Report,
+        answer: &mut AnswerBuilder,
     ) -> Result<(), LedgerError> {
         let Environment { name, current, .. } = environment;
         let commit = CommitRef::at_end_of(current.subject.as_str());
         let (tag, behind) = match built {
-            Built::Known(trail, at, finding) => (trail.history.release_name(at), commits_behind(trail, at, finding)),
+            Built::Known(located, at, finding) => {
+                (located.history.release_name(at), commits_behind(located, at, finding))
+            }
             Built::Same | Built::Unknown(_) => (None, None),
         };
         let runs = tag.or(commit.as_ref().map(CommitRef::short)).unwrap_or(current.subject.as_str());
         let (state, lack) = match (built, behind) {
             _ if built.has_change() => (StepState::Running, None),
-            (Built::Known(trail, _, finding), _) if finding.presence == Presence::Reverted => {
-                let by = trail.evidence(finding).map_or_else(|| "reverted".to_owned(), |evidence| evidence.message);
+            (Built::Known(located, _, finding), _) if finding.presence == Presence::Reverted => {
+                let by = located.evidence(finding).map_or_else(|| "reverted".to_owned(), |evidence| evidence.message);
                 (StepState::Reverted, Some((Need::Environment, format!("where it is {by}"))))
             }
             (_, Some(1)) => (StepState::Behind, Some((Need::Environment, "1 commit older".to_owned()))),
             (_, Some(commits)) => (StepState::Behind, Some((Need::Environment, format!("{commits} commits older")))),
-            (Built::Unknown(trail), _) => {
-                miss_if_newer(self.lookup, trail.repository, current.deployed_at);
+            (Built::Unknown(located), _) => {
+                miss_if_newer(self.lookup, located.repository, current.deployed_at);
                 (StepState::Unknown, Some((Need::AnotherEnvironment, "which no branch or tag has".to_owned())))
             }
             _ => (StepState::Behind, Some((Need::AnotherEnvironment, "which does not have it".to_owned()))),
@@ -184,14 +187,14 @@ impl<'a, 'b> Delivery<'a, 'b> {
         let verdict = gate.map(|gate| format!("; {}", gate.reason())).unwrap_or_default();
         let reason = lack.as_ref().map(|(_, words)| format!("it runs {runs}, {words}{verdict}"));
         if let Some(closed) = gate.filter(|gate| gate.validation.state != StepState::Green) {
-            report.wait_for(Need::ProjectValidation, Some(closed.queue), &closed.reason());
+            answer.wait_for(Need::ProjectValidation, Some(closed.queue), &closed.reason());
         }
         if let Some(((need, _), reason)) = lack.as_ref().zip(reason.as_ref()) {
-            report.wait_for(*need, Some(name.as_str()), reason);
+            answer.wait_for(*need, Some(name.as_str()), reason);
         }
         let since = if reason.is_none() { self.running_since(environment)? } else { None };
         let message = reason.as_deref().or(tag).map_or_else(|| name.to_string(), |detail| format!("{name}: {detail}"));
-        let step = report.add(StepKind::Running, state, since, message);
+        let step = answer.add(StepKind::Running, state, since, message);
         (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
         (step.reason, step.tag, step.commits_behind) = (reason, tag.map(str::to_owned), behind);
         step.commit = commit.map(|commit| commit.digits().to_owned());
@@ -202,8 +205,10 @@ impl<'a, 'b> Delivery<'a, 'b> {
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
         (step.package_id, step.manifest_digest) = package.unzip();
         match built {
-            Built::Known(trail, _, finding) if state == StepState::Reverted => step.evidence = trail.evidence(finding),
-            Built::Known(trail, _, finding) => trail.explain(step, finding),
+            Built::Known(located, _, finding) if state == StepState::Reverted => {
+                step.evidence = located.evidence(finding)
+            }
+            Built::Known(located, _, finding) => located.explain(step, finding),
             Built::Same | Built::Unknown(_) => {}
         }
         Ok(())
@@ -229,7 +234,11 @@ impl<'a, 'b> Delivery<'a, 'b> {
 
 /// How far a commit is before the first one with the change, on the first-parent line of a queue or of the default branch, or on that of the
 /// change itself.
-fn commits_behind(Trail { history, heads, reach, .. }: &Trail<'_>, commit: Vertex, finding: Finding) -> Option<u64> {
+fn commits_behind(
+    LocatedChange { history, heads, reach, .. }: &LocatedChange<'_>,
+    commit: Vertex,
+    finding: Finding,
+) -> Option<u64> {
     if finding.presence != Presence::Absent {
         return None;
     }
@@ -241,13 +250,13 @@ fn commits_behind(Trail { history, heads, reach, .. }: &Trail<'_>, commit: Verte
     turns.into_iter().filter_map(distance).min().or_else(|| distance(reach.origin))
 }
 
-fn add_package(package: &Package, report: &mut Report) {
+fn add_package(package: &Package, answer: &mut AnswerBuilder) {
     let digest = package.finalized.as_ref().map(|finalized| finalized.manifest_digest.to_string());
     let (state, at, detail) = match package.finalized.as_ref().zip(digest.as_ref()) {
         Some((finalized, digest)) => (StepState::Finalized, finalized.at, format!("{} {digest:.11}…", package.id)),
         None => (StepState::Open, package.created_at, "is not finalized".to_owned()),
     };
-    let step = report.add(StepKind::Packaged, state, Some(at), format!("{} {detail}", package.name));
+    let step = answer.add(StepKind::Packaged, state, Some(at), format!("{} {detail}", package.name));
     step.name = Some(package.name.to_string());
     step.package_id = Some(package.id.to_string());
     step.manifest_digest = digest;

@@ -25,14 +25,14 @@ pub(super) enum Need {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Report {
+pub(super) struct AnswerBuilder {
     pub(super) title: Option<String>,
     pub(super) stale_history: Option<StaleHistory>,
     steps: Vec<WhereStep>,
     needs: Vec<(Need, WaitingFor)>,
 }
 
-impl Report {
+impl AnswerBuilder {
     /// Adds a step, and returns it for its further fields.
     pub(super) fn add(
         &mut self,
@@ -68,7 +68,7 @@ impl Report {
     }
 
     /// `None` if there is no step.
-    pub(super) fn into_answer(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
+    pub(super) fn finish(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
         let Self { title, stale_history, steps, mut needs } = self;
         let has = |kind, state| steps.iter().any(|step| step.kind() == kind && step.state() == state);
         let runs = has(StepKind::Running, StepState::Running);
