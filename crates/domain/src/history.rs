@@ -1,36 +1,36 @@
 //! The history of a repository: one graph of commits, and which of them contain a change.
 //!
-//! - `commits` keeps what git has said. Of a message, that is the title and the `trace`s that `message` reads by the table in `forms`.
+//! - `commits` keeps what git has said. Of a message, that is the title and the `clue`s that `message` reads by the table in `forms`.
 //! - `graph` orders the commits that `refs` lead to, and knows their ancestry.
 //! - `numbers` finds the commit that merged a pull request, and `links` the copies and reverts of each commit.
-//! - `reach` follows one change through the graph. `releases` picks the tags that are shown for it.
+//! - `containment` follows one change through the graph. `releases` picks the tags that are shown for it.
 //!
 //! All of it is derived and in memory. It depends only on the refs, so nodes that have fetched the same refs give the same answers.
 
+mod clue;
 mod commits;
 mod comparison;
+mod containment;
 mod forms;
 mod graph;
 mod links;
 mod message;
 mod numbers;
 mod object_id;
-mod reach;
 mod references;
 mod refs;
 mod releases;
 mod snapshot;
 #[cfg(test)]
 mod tests;
-mod trace;
 mod version;
 
+pub use clue::{Number, Sign};
 pub use commits::{Appender, COMMITS_MAX, Commits, NewCommit, TooManyCommits};
 pub use comparison::{Change, Changes, Difference, Direction, ReportedMerges, TooFarApart};
+pub use containment::{ChangeStatus, Containment, Doubt, Presence};
 pub use graph::Vertex;
-pub use reach::{Doubt, Finding, Presence, Reach};
 pub use refs::{Refs, TagTarget, matches_pattern};
 pub use releases::Release;
 pub use snapshot::History;
-pub use trace::{Number, Sign};
 pub use version::has_version;

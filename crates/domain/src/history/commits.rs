@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::clue::{Clue, Key};
 use super::message::{authorship_key, read, title_in_body};
 use super::object_id::ObjectId;
-use super::trace::{Key, Trace};
 use crate::ledger::validation::{Commit, CommitId, Label};
 use crate::timestamp::UnixNanos;
 use crate::whereabouts::RepositoryName;
@@ -57,7 +57,7 @@ struct Chunk {
     records: Vec<Record>,
     titles: String,
     parents: Vec<Slot>,
-    traces: Vec<Trace>,
+    clues: Vec<Clue>,
 }
 
 #[derive(Clone)]
@@ -68,7 +68,7 @@ pub(super) struct Record {
     committed_at_s: u32,
     /// Equal for commits with the same author, author date and title.
     pub(super) authorship: Option<Key>,
-    /// Where its title, parents and traces end in the chunk.
+    /// Where its title, parents and clues end in the chunk.
     ends: [u32; 3],
 }
 
@@ -141,9 +141,9 @@ impl Commits {
         chunk.parents[range].iter().copied().filter(|parent| *parent != NO_SLOT)
     }
 
-    pub(super) fn traces(&self, slot: Slot) -> &[Trace] {
+    pub(super) fn clues(&self, slot: Slot) -> &[Clue] {
         let (chunk, range) = self.extent(slot, 2);
-        &chunk.traces[range]
+        &chunk.clues[range]
     }
 
     fn extent(&self, slot: Slot, column: usize) -> (&Chunk, Range<usize>) {
@@ -224,7 +224,7 @@ impl Appender {
         let Some(id) = whole_id(commit.id).filter(|id| self.commits.starting_with(*id).next().is_none()) else {
             return;
         };
-        let (title, traces) = read(commit.message, self.commits.repository());
+        let (title, clues) = read(commit.message, self.commits.repository());
         let parents = self.parents.entry(self.commits.len() / CHUNK_COMMITS).or_default();
         let parents_before = parents.len();
         parents.extend(commit.parents.split(' ').filter_map(whole_id));
@@ -236,14 +236,14 @@ impl Appender {
         if let Some(second) = title_in_body(commit.message) {
             chunk.titles.extend(["\n", Label::new(second).as_str()]);
         }
-        chunk.traces.extend(traces);
+        chunk.clues.extend(clues);
         let parents_end = chunk.records.last().map_or(0, |last| last.ends[1]) + small(parents.len() - parents_before);
         chunk.records.push(Record {
             id,
             is_stub,
             committed_at_s: commit.committed_at_s.try_into().unwrap_or(0),
             authorship: (!commit.authorship.is_empty()).then(|| authorship_key(commit.authorship, title)),
-            ends: [small(chunk.titles.len()), parents_end, small(chunk.traces.len())],
+            ends: [small(chunk.titles.len()), parents_end, small(chunk.clues.len())],
         });
         if chunk.records.len() == CHUNK_COMMITS {
             // Copies have no spare room. `shrink_to_fit` would not do: the allocator keeps a block that is half used.

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
+use super::clue::Number;
+use super::containment::{ChangeStatus, Containment, Presence};
 use super::graph::Vertex;
 use super::links::Effect;
-use super::reach::{Finding, Presence, Reach};
 use super::snapshot::History;
-use super::trace::Number;
 use crate::ledger::validation::CommitId;
 
 /// The most commits that lie on one side only. Two releases of Linux are some 15,000 apart.
@@ -45,7 +45,7 @@ pub struct Difference {
     pub change: Change,
     pub direction: Direction,
     /// What the old and the new side have of it.
-    pub findings: [Finding; 2],
+    pub statuses: [ChangeStatus; 2],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -59,7 +59,7 @@ pub struct Changes<'a, Reports> {
 }
 
 impl Change {
-    pub fn follow(self, history: &History) -> Reach {
+    pub fn follow(self, history: &History) -> Containment {
         match self.number {
             Some(number) => history.follow_pull_request(number, self.commit),
             None => history.follow_commit(self.commit),
@@ -72,14 +72,14 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     pub fn between(&self, from: Vertex, to: Vertex) -> Result<Vec<Difference>, TooFarApart> {
         let suspects = self.suspects(from, to)?;
         let difference = |change| {
-            let findings = self.findings(change, [from, to]);
-            let direction = match findings.map(|finding| finding.presence) {
+            let statuses = self.statuses(change, [from, to]);
+            let direction = match statuses.map(|status| status.presence) {
                 [Presence::Absent | Presence::Reverted, Presence::Present] => Direction::Arrives,
                 [Presence::Present, Presence::Reverted] => Direction::Reverted,
                 [Presence::Present, Presence::Absent] => Direction::Missing,
                 _ => return None,
             };
-            Some(Difference { change, direction, findings })
+            Some(Difference { change, direction, statuses })
         };
         let mut differences: Vec<_> = self.behind(suspects).into_iter().filter_map(difference).collect();
         let time = |one: &Difference| self.history.committed_at(one.change.commit);
@@ -126,13 +126,13 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     }
 
     /// Most changes are never copied or reverted, and need no pass over the graph.
-    fn findings(&self, change: Change, sides: [Vertex; 2]) -> [Finding; 2] {
-        let traced = self.history.trace(change.commit, change.number);
-        if traced.is_linked(&self.history.links) {
-            let reach = change.follow(self.history);
-            sides.map(|side| reach.at(side))
+    fn statuses(&self, change: Change, sides: [Vertex; 2]) -> [ChangeStatus; 2] {
+        let commits = self.history.commits_of(change.commit, change.number);
+        if commits.is_linked(&self.history.links) {
+            let containment = change.follow(self.history);
+            sides.map(|side| containment.at(side))
         } else {
-            sides.map(|side| traced.by_ancestry(&self.history.graph, side))
+            sides.map(|side| commits.by_ancestry(&self.history.graph, side))
         }
     }
 
@@ -165,7 +165,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     /// The commits that a commit copies or reverts.
     fn targets(&self, commit: Vertex) -> Vec<Vertex> {
         let History { graph, numbers, links, .. } = self.history;
-        let named = graph.traces(commit).iter().filter_map(|trace| numbers.own(trace.target));
+        let named = graph.clues(commit).iter().filter_map(|clue| numbers.own(clue.target));
         let only_reported = named.filter(|number| self.history.merge_of(*number).is_none()).filter_map(|number| {
             let merge = graph.vertex_of(&self.reports.commit_of(number)?)?;
             let acts = |(by, effect): &(Vertex, Effect)| *by == commit && *effect != Effect::Doubts;

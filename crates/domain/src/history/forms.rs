@@ -4,7 +4,7 @@ use self::Form::{
     BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
     RevertLine, RevertWord, RevertedId, Rule, Trailer, Wrapper,
 };
-use super::trace::Sign::{self, Bang, Hash};
+use super::clue::Sign::{self, Bang, Hash};
 
 /// Only wrappers mind the letter case. The others are written in lower case.
 #[derive(Debug, Clone, Copy)]
@@ -142,8 +142,8 @@ static FORMS: &[(Form, &str, &str)] = &[
 
 #[cfg(test)]
 mod tests {
+    use super::super::clue::{Key, Number, Target};
     use super::super::message::{read, title_keys};
-    use super::super::trace::{Key, Number, Target};
     use super::*;
     use crate::whereabouts::RepositoryName;
 
@@ -164,11 +164,11 @@ mod tests {
         let repository = RepositoryName::new("acme/web");
         let mut wrong = Vec::new();
         for (_, example, reading) in FORMS {
-            let expected = reading.split(", ").filter_map(|trace| trace.split_once(' '));
+            let expected = reading.split(", ").filter_map(|clue| clue.split_once(' '));
             let expected: Vec<_> = expected.map(|(link, text)| (link.to_owned(), target(text))).collect();
             let name = |link| format!("{link:?}").replace(" { rank: ", "").replace(" }", "");
-            let traces = read(example, Some(&repository)).1;
-            let found: Vec<_> = traces.iter().map(|trace| (name(trace.link), trace.target)).collect();
+            let clues = read(example, Some(&repository)).1;
+            let found: Vec<_> = clues.iter().map(|clue| (name(clue.link), clue.target)).collect();
             if found != expected {
                 wrong.push(format!("{example}: {found:?}"));
             }

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::successors;
 
+use super::clue::{Clue, Link};
 use super::commits::{Commits, Record, Slot, small};
 use super::object_id::ObjectId;
-use super::trace::{Link, Trace};
 use crate::ledger::validation::CommitId;
 
 /// A commit of one graph. It is greater than its ancestors.
@@ -110,7 +110,7 @@ impl Graph {
             Some(of_block) => *of_block = oldest.min(*of_block),
             None => self.oldest_parents.push(oldest),
         }
-        if self.trunk_head != NONE && self.commits.traces(slot).iter().any(|trace| trace.link == Link::Merges) {
+        if self.trunk_head != NONE && self.commits.clues(slot).iter().any(|clue| clue.link == Link::Merges) {
             self.claim_branch_of(Vertex(vertex));
         }
     }
@@ -166,8 +166,8 @@ impl Graph {
         self.commits.titles(self.places[vertex.index()].slot).nth(1)
     }
 
-    pub(super) fn traces(&self, vertex: Vertex) -> &[Trace] {
-        self.commits.traces(self.places[vertex.index()].slot)
+    pub(super) fn clues(&self, vertex: Vertex) -> &[Clue] {
+        self.commits.clues(self.places[vertex.index()].slot)
     }
 
     pub(super) fn parents(&self, vertex: Vertex) -> &[Vertex] {

@@ -1,14 +1,14 @@
-//! Looks up what the traces of messages name: the copies and the reverts of each commit.
+//! Looks up what the clues of messages name: the copies and the reverts of each commit.
 //!
 //! A link to a merge is also one to each of its parts. So whoever follows a commit need not know which merges it was in.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::clue::{Clue, Key, Link, Number, Target};
 use super::graph::{Graph, Vertex};
 use super::message::{plain_title, speaks_of_backport, title_keys};
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
-use super::trace::{Key, Link, Number, Target, Trace};
 
 /// Of the commits with a quoted title, so many of the nearest are tried.
 const NAMESAKES_MAX: usize = 200;
@@ -100,10 +100,10 @@ impl Links {
         merge: Vertex,
     ) -> Vec<(Vertex, Effect)> {
         let names_it =
-            |trace: &&Trace| numbers.own(trace.target).is_some_and(|one| number.means(one) || one.means(number));
+            |clue: &&Clue| numbers.own(clue.target).is_some_and(|one| number.means(one) || one.means(number));
         let naming = self.by_number.range((number.value, Vertex(0))..=(number.value, Vertex(u32::MAX)));
         let naming = naming.map(|(_, vertex)| *vertex).chain(numbers.merge_of(graph, number));
-        let effect = |vertex: Vertex, trace: &Trace| match trace.link {
+        let effect = |vertex: Vertex, clue: &Clue| match clue.link {
             Link::Reverts { .. } => Some(Effect::Reverts),
             Link::MayRevert => Some(Effect::Doubts),
             Link::Reapplies { .. } => Some(Effect::Copies),
@@ -112,7 +112,7 @@ impl Links {
             }
         };
         let strongest =
-            |vertex| graph.traces(vertex).iter().filter(names_it).filter_map(|trace| effect(vertex, trace)).max();
+            |vertex| graph.clues(vertex).iter().filter(names_it).filter_map(|clue| effect(vertex, clue)).max();
         naming.filter(|vertex| *vertex != merge).filter_map(|vertex| Some((vertex, strongest(vertex)?))).collect()
     }
 
@@ -141,11 +141,11 @@ impl Links {
 impl Linker<'_> {
     fn link_reverts(&mut self, vertex: Vertex) {
         let graph = self.graph;
-        let traces = graph.traces(vertex);
-        let is_of_revert = |trace: &Trace| {
-            matches!(trace.link, Link::Reverts { .. } | Link::Reapplies { .. } | Link::MayRevert | Link::Mentions)
+        let clues = graph.clues(vertex);
+        let is_of_revert = |clue: &Clue| {
+            matches!(clue.link, Link::Reverts { .. } | Link::Reapplies { .. } | Link::MayRevert | Link::Mentions)
         };
-        if !traces.iter().any(is_of_revert) {
+        if !clues.iter().any(is_of_revert) {
             return;
         }
         // The commits of a merge say more exactly what it reverts.
@@ -170,13 +170,13 @@ impl Linker<'_> {
             }
             self.link(Effect::Copies, target, vertex, by_number);
         }
-        for trace in traces
+        for clue in clues
             .iter()
-            .filter(|trace| trace.link == Link::MayRevert || (trace.link == Link::Mentions && named.is_empty()))
+            .filter(|clue| clue.link == Link::MayRevert || (clue.link == Link::Mentions && named.is_empty()))
         {
-            let Some(target) = self.resolve(vertex, trace) else { continue };
-            let by_number = matches!(trace.target, Target::Number { .. });
-            let is_fact = trace.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
+            let Some(target) = self.resolve(vertex, clue) else { continue };
+            let by_number = matches!(clue.target, Target::Number { .. });
+            let is_fact = clue.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
             self.link(if is_fact { Effect::Reverts } else { Effect::Doubts }, target, vertex, by_number);
         }
     }
@@ -185,15 +185,15 @@ impl Linker<'_> {
     /// another branch names a commit of the first one. Each comes with whether a number has named it.
     fn named_by_title(&self, vertex: Vertex) -> (Vec<(Vertex, bool)>, bool) {
         let mut by_rank = BTreeMap::<_, Vec<_>>::new();
-        for trace in self.graph.traces(vertex) {
-            if let Link::Reverts { rank } | Link::Reapplies { rank } = trace.link
-                && let Some(target) = self.resolve(vertex, trace)
+        for clue in self.graph.clues(vertex) {
+            if let Link::Reverts { rank } | Link::Reapplies { rank } = clue.link
+                && let Some(target) = self.resolve(vertex, clue)
             {
-                let is_reapplication = matches!(trace.link, Link::Reapplies { .. });
+                let is_reapplication = matches!(clue.link, Link::Reapplies { .. });
                 by_rank
                     .entry((rank, is_reapplication))
                     .or_default()
-                    .push((target, matches!(trace.target, Target::Number { .. })));
+                    .push((target, matches!(clue.target, Target::Number { .. })));
             }
         }
         let names_ancestor =
@@ -203,18 +203,18 @@ impl Linker<'_> {
     }
 
     fn link_copies(&mut self, vertex: Vertex) {
-        for trace in self.graph.traces(vertex) {
-            let original = self.resolve(vertex, trace);
-            if let Some(number) = self.numbers.own(trace.target)
-                && (trace.link != Link::Merges || original.is_some())
+        for clue in self.graph.clues(vertex) {
+            let original = self.resolve(vertex, clue);
+            if let Some(number) = self.numbers.own(clue.target)
+                && (clue.link != Link::Merges || original.is_some())
             {
                 self.links.by_number.insert((number.value, vertex));
             }
             let Some(original) = original else { continue };
-            if trace.link == Link::Copies {
+            if clue.link == Link::Copies {
                 self.link(Effect::Copies, original, vertex, false);
             } else if !self.numbers.is_imported(vertex)
-                && self.links.is_backport(self.graph, trace.link, original, vertex)
+                && self.links.is_backport(self.graph, clue.link, original, vertex)
             {
                 self.link(Effect::Copies, original, vertex, true);
             }
@@ -246,11 +246,11 @@ impl Linker<'_> {
         }
     }
 
-    /// What a trace of a commit names, other than that commit.
-    fn resolve(&self, vertex: Vertex, trace: &Trace) -> Option<Vertex> {
+    /// What a clue of a commit names, other than that commit.
+    fn resolve(&self, vertex: Vertex, clue: &Clue) -> Option<Vertex> {
         let graph = self.graph;
-        let found = match (trace.target, trace.link) {
-            (Target::Number { .. }, _) => self.numbers.merge_of(graph, self.numbers.own(trace.target)?),
+        let found = match (clue.target, clue.link) {
+            (Target::Number { .. }, _) => self.numbers.merge_of(graph, self.numbers.own(clue.target)?),
             (Target::Commit { bytes, digits }, _) => graph.find(ObjectId::of_shortened(bytes, digits)),
             (Target::Text(_), Link::SameChange) => None,
             (Target::Text(title), link) => {
@@ -301,8 +301,8 @@ pub(super) fn in_a_row(graph: &Graph, numbers: &Numbers, last: Vertex) -> Vec<Ve
 }
 
 fn texts(graph: &Graph, vertex: Vertex, is_wanted: fn(Link) -> bool) -> impl Iterator<Item = Key> {
-    graph.traces(vertex).iter().filter_map(move |trace| match trace.target {
-        Target::Text(key) if is_wanted(trace.link) => Some(key),
+    graph.clues(vertex).iter().filter_map(move |clue| match clue.target {
+        Target::Text(key) if is_wanted(clue.link) => Some(key),
         _ => None,
     })
 }

@@ -2,12 +2,12 @@
 
 use std::iter::successors;
 
+use super::clue::{Clue, Key, Link, Sign, Target};
 use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word, strip};
-use super::trace::{Key, Link, Sign, Target, Trace};
 use crate::whereabouts::RepositoryName;
 
-const TRACES_MAX: usize = 256;
+const CLUES_MAX: usize = 256;
 /// So many groups at the end of a title are read.
 const GROUPS_MAX: usize = 16;
 /// So many bytes of a title are searched for references.
@@ -15,10 +15,10 @@ const TITLE_MAX: usize = 4096;
 /// A reference that begins so soon after a word for a revert is mentioned.
 const NEAR: usize = 90;
 
-/// The title of a message, and its traces.
-pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) -> (&'a str, Vec<Trace>) {
+/// The title of a message, and its clues.
+pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) -> (&'a str, Vec<Clue>) {
     let (title, body) = first_line(message);
-    let mut reader = Reader { references: References(repository), traces: Vec::new() };
+    let mut reader = Reader { references: References(repository), clues: Vec::new() };
     let wrapper = Wrapper::of(title, reader.references);
     let text = wrapper.as_ref().map_or(title, |wrapper| wrapper.title.unwrap_or_else(|| first_line(body).0));
     let text = text.to_ascii_lowercase();
@@ -30,7 +30,7 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
     reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
     reader.doubts(in_text.map(|_| text.as_str()), &body);
-    (title, reader.traces)
+    (title, reader.clues)
 }
 
 /// The title of a pull request whose merge has it in the body, as at GitHub and GitLab.
@@ -175,7 +175,7 @@ impl<'a> Wrapper<'a> {
                 "title" | "whole title" => (wrapper.title, wrapper.ignores_groups) = (Some(value), name != "title"),
                 "branch" => wrapper.branch = value.split(' ').next()?,
                 "numbers" => {
-                    for word in value.split_whitespace().take(TRACES_MAX) {
+                    for word in value.split_whitespace().take(CLUES_MAX) {
                         wrapper.numbers.push(references.marked(word)?.0);
                     }
                 }
@@ -258,23 +258,23 @@ impl<'a> Undoing<'a> {
 
 struct Reader<'a> {
     references: References<'a>,
-    traces: Vec<Trace>,
+    clues: Vec<Clue>,
 }
 
 impl Reader<'_> {
     fn add(&mut self, link: Link, targets: impl IntoIterator<Item = Target>) {
         for target in targets {
-            if self.traces.len() == TRACES_MAX {
+            if self.clues.len() == CLUES_MAX {
                 return;
             }
             let is_weak = matches!(link, Link::MayRevert | Link::Mentions);
-            let is_repeated = |known: &Trace| match known.link {
+            let is_repeated = |known: &Clue| match known.link {
                 // `revert: Log in (#7) (#9)` may revert what it follows.
                 Link::Follows if link != Link::Mentions => known.link == link,
                 _ => known.link == link || known.link == Link::Merges || is_weak,
             };
-            if !self.traces.iter().any(|known| is_same(target, known.target) && is_repeated(known)) {
-                self.traces.push(Trace { link, target });
+            if !self.clues.iter().any(|known| is_same(target, known.target) && is_repeated(known)) {
+                self.clues.push(Clue { link, target });
             }
         }
     }
@@ -283,7 +283,7 @@ impl Reader<'_> {
         self.add(Link::Merges, wrapper.iter().flat_map(|wrapper| wrapper.numbers.iter().copied()));
         if !wrapper.is_some_and(|wrapper| wrapper.ignores_groups) {
             for (place, (_, number)) in groups(title).enumerate() {
-                self.add(if place == 0 && self.traces.is_empty() { Link::Merges } else { Link::Follows }, number);
+                self.add(if place == 0 && self.clues.is_empty() { Link::Merges } else { Link::Follows }, number);
             }
         }
         let mut trailers = Vec::new();
@@ -298,7 +298,7 @@ impl Reader<'_> {
         }
         trailers.sort_unstable_by_key(|(place, _)| *place);
         if let Some((_, last)) = trailers.pop() {
-            let is_taken = self.traces.iter().any(|it| it.link == Link::Merges && sign_of(it.target) == sign_of(last));
+            let is_taken = self.clues.iter().any(|it| it.link == Link::Merges && sign_of(it.target) == sign_of(last));
             self.add(if is_taken { Link::Backports } else { Link::Merges }, [last]);
         }
         self.add(Link::Backports, trailers.into_iter().map(|(_, target)| target));
@@ -314,7 +314,7 @@ impl Reader<'_> {
         for form in forms() {
             match form {
                 Form::CopiedId(start, end) if body.contains(end) => {
-                    for (_, rest) in places(body, start).take(TRACES_MAX) {
+                    for (_, rest) in places(body, start).take(CLUES_MAX) {
                         let (word, rest) = split_word(rest.trim_start());
                         self.add(Link::Copies, commit(word).filter(|_| rest.starts_with(end)));
                     }
@@ -322,7 +322,7 @@ impl Reader<'_> {
                 Form::Origin(start) | Form::BareOrigin(start) if !is_revert => {
                     let is_anywhere = matches!(form, Form::Origin(_));
                     let counts = |before| is_anywhere || begins_line(before) || ends_with_this(before);
-                    for (_, rest) in places(body, start).filter(|(before, _)| counts(before)).take(TRACES_MAX) {
+                    for (_, rest) in places(body, start).filter(|(before, _)| counts(before)).take(CLUES_MAX) {
                         self.add_origins(self.references.leading(rest, false));
                     }
                 }
@@ -354,7 +354,7 @@ impl Reader<'_> {
             }
         }
         if in_branch {
-            let numbers = places(branch, "pr-").take(TRACES_MAX).filter_map(|(_, rest)| digits(rest));
+            let numbers = places(branch, "pr-").take(CLUES_MAX).filter_map(|(_, rest)| digits(rest));
             direct.extend(numbers.map(|(value, _)| number(value, Sign::Bare)));
         }
         if in_title && direct.is_empty() && undoing.is_none() {
@@ -374,7 +374,7 @@ impl Reader<'_> {
         };
         for form in forms() {
             let Form::RevertedId(start) = form else { continue };
-            for (_, rest) in places(body, start).take(TRACES_MAX) {
+            for (_, rest) in places(body, start).take(CLUES_MAX) {
                 let mut ids = references.leading(rest, false);
                 ids.retain(|target| rest.trim_start().starts_with("commit") && sign_of(*target).is_none());
                 add(Link::Reverts { rank: 0 }, ids);
@@ -401,7 +401,7 @@ impl Reader<'_> {
         }
         for form in forms() {
             let Form::RevertLine(start) = form else { continue };
-            for (_, rest) in lines_after(body, start).take(TRACES_MAX) {
+            for (_, rest) in lines_after(body, start).take(CLUES_MAX) {
                 let mut numbers = references.leading(rest, false);
                 numbers.retain(|target| sign_of(*target).is_some());
                 add(first.link(6), numbers);
@@ -410,7 +410,7 @@ impl Reader<'_> {
     }
 
     fn doubts(&mut self, title_of_revert: Option<&str>, body: &str) {
-        let rests = places(body, "revert").take(TRACES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
+        let rests = places(body, "revert").take(CLUES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
         for rest in &rests {
             self.add(Link::MayRevert, self.references.leading(rest, false));
         }
@@ -469,12 +469,12 @@ mod tests {
     }
 
     #[test]
-    fn huge_messages_have_few_traces() {
+    fn huge_messages_have_few_clues() {
         for piece in ["revert #N ", " (#N)", "\nPR-URL: #N", "backport ", "é", "revert-", "commit  ", " "] {
             let text: String = (1..30_000).map(|count| piece.replace('N', &count.to_string())).collect();
             let message = format!("Revert {text}\n\n{text}");
-            let (title, traces) = read(&message, None);
-            assert!(traces.len() <= TRACES_MAX && title_keys(title).count() <= TRACES_MAX);
+            let (title, clues) = read(&message, None);
+            assert!(clues.len() <= CLUES_MAX && title_keys(title).count() <= CLUES_MAX);
         }
     }
 }

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::clue::{Link, Number, Sign, Target};
 use super::graph::{Graph, Vertex};
 use super::message::plain_title;
-use super::trace::{Link, Number, Sign, Target};
 
 /// A name in so many trailers is no stray one.
 const TRAILERS_OF_AN_ALIAS_MIN: usize = 20;
@@ -53,11 +53,7 @@ impl Numbers {
     }
 
     pub(super) fn claimed_by(&self, graph: &Graph, vertex: Vertex) -> impl Iterator<Item = Number> {
-        graph
-            .traces(vertex)
-            .iter()
-            .filter(|trace| trace.link == Link::Merges)
-            .filter_map(|trace| self.own(trace.target))
+        graph.clues(vertex).iter().filter(|clue| clue.link == Link::Merges).filter_map(|clue| self.own(clue.target))
     }
 
     pub(super) fn is_imported(&self, vertex: Vertex) -> bool {
@@ -69,7 +65,7 @@ impl Numbers {
         let from = self.claims.partition_point(|(number, _)| number.value < wanted.value);
         let claims = self.claims[from..].iter().take_while(|(number, _)| number.value == wanted.value);
         let claims = claims.filter(|(number, _)| wanted.means(*number)).map(|&(number, vertex)| {
-            let is_revert = graph.traces(vertex).iter().any(|trace| matches!(trace.link, Link::Reverts { .. }));
+            let is_revert = graph.clues(vertex).iter().any(|clue| matches!(clue.link, Link::Reverts { .. }));
             ((number.sign == Sign::Bang, self.standings[vertex.index()], Reverse(is_revert)), vertex)
         });
         let (best, newest) = claims.clone().max()?;
@@ -82,8 +78,8 @@ impl Numbers {
 /// A security fork has numbers of its own, and few trailers. So another name counts if it has a tenth of them.
 fn aliases(graph: &Graph) -> BTreeSet<u32> {
     let mut counts = BTreeMap::<u32, usize>::new();
-    for trace in graph.vertices().filter(|vertex| graph.is_on_trunk(*vertex)).flat_map(|vertex| graph.traces(vertex)) {
-        if let (Link::Merges, Target::Number { project, .. }) = (trace.link, trace.target) {
+    for clue in graph.vertices().filter(|vertex| graph.is_on_trunk(*vertex)).flat_map(|vertex| graph.clues(vertex)) {
+        if let (Link::Merges, Target::Number { project, .. }) = (clue.link, clue.target) {
             *counts.entry(project).or_default() += 1;
         }
     }

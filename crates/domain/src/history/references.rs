@@ -1,6 +1,6 @@
 //! Finds numbers of pull requests and ids of commits in lower-case text.
 
-use super::trace::{Key, Number, Sign, Target};
+use super::clue::{Key, Number, Sign, Target};
 use crate::whereabouts::RepositoryName;
 
 /// No reference is longer, and no list of them has more words. This keeps the work for a huge message linear.

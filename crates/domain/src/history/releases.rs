@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::containment::{ChangeStatus, Containment, Presence};
 use super::graph::Vertex;
-use super::reach::{Finding, Presence, Reach};
 use super::refs::matches_pattern;
 use super::version::{Version, has_version};
 
@@ -17,7 +17,7 @@ pub struct Release<'a> {
     pub tag: &'a str,
     pub commit: Vertex,
     pub is_pre_release: bool,
-    pub finding: Finding,
+    pub status: ChangeStatus,
 }
 
 #[derive(Default)]
@@ -64,25 +64,25 @@ impl Releases {
     }
 
     /// Of each prefix, the lowest version that has the change itself, and then the first of each line that has a copy.
-    pub(super) fn of(&self, reach: &Reach) -> Vec<Release<'_>> {
-        let has_it = |tag: &&Tag| reach.at(tag.commit).presence == Presence::Present;
+    pub(super) fn of(&self, containment: &Containment) -> Vec<Release<'_>> {
+        let has_it = |tag: &&Tag| containment.at(tag.commit).presence == Presence::Present;
         let is_released = self.series.iter().flatten().filter(has_it).any(|tag| tag.version.is_final);
         let (mut shown, mut commits) = (Vec::new(), BTreeSet::new());
         for tags in &self.series {
             let counted = || tags.iter().filter(|tag| tag.version.is_final == is_released);
             let (mut own, mut copies): (Vec<_>, Vec<_>) =
-                counted().filter(has_it).partition(|tag| reach.at(tag.commit).has_original);
+                counted().filter(has_it).partition(|tag| containment.at(tag.commit).has_original);
             own.dedup_by_key(|tag| tag.version.line());
             copies.dedup_by_key(|tag| tag.version.line());
             // A copy on the trunk is in all later lines. They come last, so that its first release is shown.
             let mut causes = BTreeSet::new();
             let (copies, heirs): (Vec<_>, Vec<_>) =
-                copies.into_iter().partition(|tag| causes.insert(reach.at(tag.commit).cause));
+                copies.into_iter().partition(|tag| causes.insert(containment.at(tag.commit).cause));
             let copies = copies.iter().rev().chain(heirs.iter().rev());
             let reverting = |first: &Tag| {
                 let later =
                     counted().filter(|tag| tag.version.line() == first.version.line() && tag.version > first.version);
-                later.rev().take_while(|tag| reach.at(tag.commit).presence == Presence::Reverted).last()
+                later.rev().take_while(|tag| containment.at(tag.commit).presence == Presence::Reverted).last()
             };
             // A later line may keep what the first one has reverted.
             let lasting =
@@ -95,7 +95,7 @@ impl Releases {
                     tag: &tag.name,
                     commit: tag.commit,
                     is_pre_release: !tag.version.is_final,
-                    finding: reach.at(tag.commit),
+                    status: containment.at(tag.commit),
                 }));
             }
         }

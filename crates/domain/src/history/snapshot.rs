@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::iter::successors;
 
+use super::clue::Number;
 use super::commits::Commits;
+use super::containment::{ChangeCommits, Containment};
 use super::graph::{Graph, Vertex};
 use super::links::{Links, in_a_row};
 use super::message::plain_summary;
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
-use super::reach::{Reach, Traced};
 use super::refs::Refs;
 use super::releases::{Release, Releases};
-use super::trace::Number;
 use crate::ledger::validation::CommitId;
 use crate::timestamp::UnixNanos;
 
@@ -173,24 +173,24 @@ impl History {
         self.releases.name_of(commit)
     }
 
-    pub fn releases(&self, reach: &Reach) -> Vec<Release<'_>> {
-        self.releases.of(reach)
+    pub fn releases(&self, containment: &Containment) -> Vec<Release<'_>> {
+        self.releases.of(containment)
     }
 
-    pub fn follow_commit(&self, commit: Vertex) -> Reach {
-        Reach::new(&self.graph, &self.links, &self.trace(commit, None))
+    pub fn follow_commit(&self, commit: Vertex) -> Containment {
+        Containment::new(&self.graph, &self.links, &self.commits_of(commit, None))
     }
 
     /// `merge` is what a forge has reported, or else [`History::merge_of`].
-    pub fn follow_pull_request(&self, number: Number, merge: Vertex) -> Reach {
-        Reach::new(&self.graph, &self.links, &self.trace(merge, Some(number)))
+    pub fn follow_pull_request(&self, number: Number, merge: Vertex) -> Containment {
+        Containment::new(&self.graph, &self.links, &self.commits_of(merge, Some(number)))
     }
 
     /// A commit, or with a number the whole pull request that it has merged.
-    pub(super) fn trace(&self, merge: Vertex, number: Option<Number>) -> Traced {
+    pub(super) fn commits_of(&self, merge: Vertex, number: Option<Number>) -> ChangeCommits {
         let Self { graph, numbers, links, .. } = self;
         let Some(number) = number else {
-            return Traced { origin: merge, head: None, parts: links.parts(graph, merge), named: Vec::new() };
+            return ChangeCommits { origin: merge, head: None, parts: links.parts(graph, merge), named: Vec::new() };
         };
         let named =
             if self.merge_of(number) == Some(merge) { Vec::new() } else { links.naming(graph, numbers, number, merge) };
@@ -202,7 +202,7 @@ impl History {
             [_, head] if row.len() == 1 && !graph.is_on_trunk(*head) => Some(*head),
             _ => None,
         };
-        Traced { origin: merge, head, parts, named }
+        ChangeCommits { origin: merge, head, parts, named }
     }
 }
 

@@ -5,7 +5,7 @@ mod comparison;
 mod model;
 mod releases;
 
-use super::{Commits, Finding, History, NewCommit, Number, Presence, Reach, Refs, Sign, TagTarget, Vertex};
+use super::{ChangeStatus, Commits, Containment, History, NewCommit, Number, Presence, Refs, Sign, TagTarget, Vertex};
 use crate::ledger::validation::CommitId;
 use crate::whereabouts::RepositoryName;
 
@@ -37,20 +37,20 @@ fn vertex(history: &History, commit: usize) -> Vertex {
     history.find(id(commit).as_str()).unwrap()
 }
 
-fn follow(history: &History, pull_request: u32) -> Reach {
+fn follow(history: &History, pull_request: u32) -> Containment {
     history.follow_pull_request(number(pull_request), history.merge_of(number(pull_request)).unwrap())
 }
 
-fn finding(history: &History, reach: &Reach, commit: usize) -> Finding {
-    reach.at(vertex(history, commit))
+fn status(history: &History, containment: &Containment, commit: usize) -> ChangeStatus {
+    containment.at(vertex(history, commit))
 }
 
 /// What each commit has of a change, which must be beyond doubt.
 #[track_caller]
-fn presences<const N: usize>(history: &History, reach: &Reach, commits: [usize; N]) -> [Presence; N] {
-    let findings = commits.map(|commit| finding(history, reach, commit));
-    assert!(findings.iter().all(|finding| finding.doubt.is_none()), "{findings:?}");
-    findings.map(|finding| finding.presence)
+fn presences<const N: usize>(history: &History, containment: &Containment, commits: [usize; N]) -> [Presence; N] {
+    let statuses = commits.map(|commit| status(history, containment, commit));
+    assert!(statuses.iter().all(|status| status.doubt.is_none()), "{statuses:?}");
+    statuses.map(|status| status.presence)
 }
 
 impl Repository {

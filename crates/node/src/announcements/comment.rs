@@ -3,7 +3,7 @@
 //! It is edited only when the change arrives in an environment or leaves one. So it must say nothing that another deployment would make
 //! untrue, such as the version that runs.
 
-use plimsoll_domain::history::{History, Presence, Reach};
+use plimsoll_domain::history::{Containment, History, Presence};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::markdown_text;
 
@@ -13,7 +13,7 @@ use crate::whereabouts::sides::DeployedCommit;
 /// An environment with its latest deployments, newest first.
 pub(super) type Listed = (EnvironmentName, Vec<DeployedCommit>);
 
-pub(super) fn text(history: &History, reach: &Reach, environments: &[Listed]) -> String {
+pub(super) fn text(history: &History, reach: &Containment, environments: &[Listed]) -> String {
     let line = |(name, deployments): &Listed| {
         Some(format!("- {}: {}", markdown_text(name.as_str()), state(history, reach, deployments)?))
     };
@@ -24,7 +24,7 @@ pub(super) fn text(history: &History, reach: &Reach, environments: &[Listed]) ->
     )
 }
 
-fn state(history: &History, reach: &Reach, deployments: &[DeployedCommit]) -> Option<String> {
+fn state(history: &History, reach: &Containment, deployments: &[DeployedCommit]) -> Option<String> {
     let has_change = |deployment: &DeployedCommit| reach.at(deployment.commit).presence == Presence::Present;
     let mut periods = deployments.chunk_by(|newer, older| has_change(newer) == has_change(older));
     let turn = periods.next()?.last()?;

@@ -1,6 +1,6 @@
 //! The steps on branches and tags: where a change was merged, whether it is green there, and which releases have it.
 
-use plimsoll_domain::history::{Finding, Presence, Vertex, has_version, matches_pattern};
+use plimsoll_domain::history::{ChangeStatus, Presence, Vertex, has_version, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
 use plimsoll_store::ledger::LedgerError;
@@ -25,8 +25,8 @@ pub(super) struct ChangeOnBranch<'a> {
     /// The head of the queue's line.
     ingested: Option<Vertex>,
     /// The commits at which the change has come and gone, in turn. There is at least one.
-    turns: Vec<(Vertex, Finding)>,
-    at_head: Finding,
+    turns: Vec<(Vertex, ChangeStatus)>,
+    at_head: ChangeStatus,
     /// `None` without a queue, while it is reverted, and until the queue has ingested it.
     validation: Option<Validation>,
 }
@@ -39,7 +39,7 @@ pub(super) async fn add_steps<'a>(
 ) -> Result<Vec<ChangeOnBranch<'a>>, LedgerError> {
     let mut branches = Vec::new();
     for located in locations {
-        answer.title.get_or_insert_with(|| located.history.title(located.reach.origin).to_owned());
+        answer.title.get_or_insert_with(|| located.history.title(located.containment.origin).to_owned());
         branches.extend(branches_of(located).await?);
     }
     answer.title.take_if(|title| title.is_empty());
@@ -93,8 +93,8 @@ async fn branches_of<'a>(located: &'a LocatedChange<'a>) -> Result<Vec<ChangeOnB
 }
 
 /// The branch that a change was merged into, if the default branch lacks it. Branches that were forked from that one have longer names.
-fn branch_with_original<'a>(LocatedChange { history, reach, .. }: &'a LocatedChange<'_>) -> Option<&'a str> {
-    let has_it = |head: &Vertex| reach.at(*head).has_original;
+fn branch_with_original<'a>(LocatedChange { history, containment, .. }: &'a LocatedChange<'_>) -> Option<&'a str> {
+    let has_it = |head: &Vertex| containment.at(*head).has_original;
     if history.default_branch().and_then(|name| history.branches().get(name)).is_some_and(has_it) {
         return None;
     }
@@ -106,7 +106,7 @@ fn branch_with_original<'a>(LocatedChange { history, reach, .. }: &'a LocatedCha
 
 impl<'a> ChangeOnBranch<'a> {
     fn on(located: &'a LocatedChange<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
-        let (turns, at_head) = (located.reach.turns(head), located.reach.at(head));
+        let (turns, at_head) = (located.containment.turns(head), located.containment.at(head));
         (!turns.is_empty()).then_some(Self {
             located,
             branch,
@@ -135,9 +135,9 @@ impl<'a> ChangeOnBranch<'a> {
 
     /// Where the change has last entered the queue's line.
     fn position(&self, state: &LocalState<'_>) -> Result<Option<LinePosition>, LedgerError> {
-        let (history, (turn, finding)) = (&self.located.history, self.turns[self.turns.len() - 1]);
+        let (history, (turn, status)) = (&self.located.history, self.turns[self.turns.len() - 1]);
         // After `git pull` and a push, the line still has commits that git now counts as merged.
-        let kept = finding.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
+        let kept = status.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
         if let Some(position) = kept.or(state.location(&history.id(turn))?.map(|location| location.position)) {
             return Ok(Some(position));
         }
@@ -154,14 +154,14 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
     let is_reverted_everywhere = branches.iter().all(|on_branch| on_branch.at_head.presence != Presence::Present);
     for on_branch @ ChangeOnBranch { located, branch, turns, at_head, .. } in branches {
         let name = on_branch.name();
-        for (place, &(commit, finding)) in (1..).zip(turns) {
+        for (place, &(commit, status)) in (1..).zip(turns) {
             let (id, at) = (located.history.id(commit), located.history.committed_at(commit));
-            let state = if finding.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
+            let state = if status.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
             let step = answer.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
             (step.name, step.branch) = (Some(name.to_owned()), Some((*branch).to_owned()));
             step.commit = Some(id.to_string());
             let is_last = place == turns.len();
-            located.explain(step, Finding { doubt: at_head.doubt.filter(|_| is_last), ..finding });
+            located.explain(step, ChangeStatus { doubt: at_head.doubt.filter(|_| is_last), ..status });
             if is_last && is_reverted_everywhere {
                 answer.wait_for(Need::Merge, None, &format!("{} reverted it on {name}", id.short()));
             }
@@ -194,8 +194,8 @@ fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) 
 }
 
 fn add_releases(located: &LocatedChange<'_>, answer: &mut AnswerBuilder) {
-    for release in located.history.releases(&located.reach) {
-        let state = match release.finding.presence {
+    for release in located.history.releases(&located.containment) {
+        let state = match release.status.presence {
             Presence::Present if release.is_pre_release => StepState::PreRelease,
             Presence::Present => StepState::Released,
             Presence::Reverted | Presence::Absent => StepState::Reverted,
@@ -204,7 +204,7 @@ fn add_releases(located: &LocatedChange<'_>, answer: &mut AnswerBuilder) {
         let step = answer.add(StepKind::Released, state, Some(at), release.tag.to_owned());
         step.name = Some(release.tag.to_owned());
         step.commit = Some(located.history.id(release.commit).to_string());
-        located.explain(step, release.finding);
+        located.explain(step, release.status);
     }
 }
 

@@ -69,7 +69,7 @@ impl Comparer {
 
     pub(crate) async fn describe(
         &self,
-        Difference { change, direction, findings: [old, new] }: Difference,
+        Difference { change, direction, statuses: [old, new] }: Difference,
     ) -> Result<ComparedChange, LedgerError> {
         let history = &self.history;
         let (shown_direction, reason, decisive) = match direction {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::history::{Finding, Presence, Vertex};
+use plimsoll_domain::history::{ChangeStatus, Presence, Vertex};
 use plimsoll_domain::ledger::environments::{Deployment, Environment};
 use plimsoll_domain::ledger::packages::Package;
 use plimsoll_domain::ledger::validation::ProjectName;
@@ -30,7 +30,7 @@ const DEPLOYMENTS_MAX: usize = 30;
 /// What is known of the commit of a build.
 #[derive(Clone, Copy)]
 enum Built<'a, 'b> {
-    Known(&'b LocatedChange<'a>, Vertex, Finding),
+    Known(&'b LocatedChange<'a>, Vertex, ChangeStatus),
     /// It is the very commit or package that was asked for, and in no history.
     Same,
     /// It is of the change's repository, whose history lacks it.
@@ -85,7 +85,7 @@ pub(super) async fn add_steps<'a>(
 impl Built<'_, '_> {
     fn has_change(self) -> bool {
         match self {
-            Self::Known(.., finding) => finding.presence == Presence::Present,
+            Self::Known(.., status) => status.presence == Presence::Present,
             Self::Same => true,
             Self::Unknown(_) => false,
         }
@@ -99,7 +99,7 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         let is_named = |located: &&LocatedChange<'_>| source.names(repositories, located.repository);
         let known = self.locations.iter().find_map(|located| {
             let commit = source.commit_in(repositories, located.repository, &located.history)?;
-            Some(Built::Known(located, commit, located.reach.at(commit)))
+            Some(Built::Known(located, commit, located.containment.at(commit)))
         });
         let is_same = matches!((source, &self.commit), (Source::Commit(built), Some(own)) if own.is_same(built));
         known.or(is_same.then_some(Built::Same)).or_else(|| self.locations.iter().find(is_named).map(Built::Unknown))
@@ -164,16 +164,16 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         let Environment { name, current, .. } = environment;
         let commit = CommitRef::at_end_of(current.subject.as_str());
         let (tag, behind) = match built {
-            Built::Known(located, at, finding) => {
-                (located.history.release_name(at), commits_behind(located, at, finding))
+            Built::Known(located, at, status) => {
+                (located.history.release_name(at), commits_behind(located, at, status))
             }
             Built::Same | Built::Unknown(_) => (None, None),
         };
         let runs = tag.or(commit.as_ref().map(CommitRef::short)).unwrap_or(current.subject.as_str());
         let (state, lack) = match (built, behind) {
             _ if built.has_change() => (StepState::Running, None),
-            (Built::Known(located, _, finding), _) if finding.presence == Presence::Reverted => {
-                let by = located.evidence(finding).map_or_else(|| "reverted".to_owned(), |evidence| evidence.message);
+            (Built::Known(located, _, status), _) if status.presence == Presence::Reverted => {
+                let by = located.evidence(status).map_or_else(|| "reverted".to_owned(), |evidence| evidence.message);
                 (StepState::Reverted, Some((Need::Environment, format!("where it is {by}"))))
             }
             (_, Some(1)) => (StepState::Behind, Some((Need::Environment, "1 commit older".to_owned()))),
@@ -205,10 +205,10 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
             current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
         (step.package_id, step.manifest_digest) = package.unzip();
         match built {
-            Built::Known(located, _, finding) if state == StepState::Reverted => {
-                step.evidence = located.evidence(finding)
+            Built::Known(located, _, status) if state == StepState::Reverted => {
+                step.evidence = located.evidence(status)
             }
-            Built::Known(located, _, finding) => located.explain(step, finding),
+            Built::Known(located, _, status) => located.explain(step, status),
             Built::Same | Built::Unknown(_) => {}
         }
         Ok(())
@@ -235,19 +235,19 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
 /// How far a commit is before the first one with the change, on the first-parent line of a queue or of the default branch, or on that of the
 /// change itself.
 fn commits_behind(
-    LocatedChange { history, heads, reach, .. }: &LocatedChange<'_>,
+    LocatedChange { history, heads, containment, .. }: &LocatedChange<'_>,
     commit: Vertex,
-    finding: Finding,
+    status: ChangeStatus,
 ) -> Option<u64> {
-    if finding.presence != Presence::Absent {
+    if status.presence != Presence::Absent {
         return None;
     }
     let of_queues = heads.iter().flatten().filter_map(|head| history.find(head.as_str()));
     let default = history.default_branch().and_then(|name| history.branches().get(name)).copied();
-    let first_turns = of_queues.chain(default).filter_map(|head| Some(reach.turns(head).first()?.0));
+    let first_turns = of_queues.chain(default).filter_map(|head| Some(containment.turns(head).first()?.0));
     let turns: BTreeSet<Vertex> = first_turns.collect();
     let distance = |turn: Vertex| history.distance(commit, turn);
-    turns.into_iter().filter_map(distance).min().or_else(|| distance(reach.origin))
+    turns.into_iter().filter_map(distance).min().or_else(|| distance(containment.origin))
 }
 
 fn add_package(package: &Package, answer: &mut AnswerBuilder) {

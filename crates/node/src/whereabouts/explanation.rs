@@ -1,17 +1,17 @@
 //! Puts into words why a commit has a change, or has not.
 
-use plimsoll_domain::history::{Doubt, Finding, History, Presence, Vertex};
+use plimsoll_domain::history::{ChangeStatus, Doubt, History, Presence, Vertex};
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
 
 /// `origin` is the commit of the change. `None` if that itself is the cause.
-pub(crate) fn evidence(history: &History, origin: Vertex, finding: Finding) -> Option<Evidence> {
-    let cause = finding.cause.filter(|cause| history.with_merges(*cause).all(|one| one != origin))?;
-    let (kind, words) = match (finding.presence, finding.has_original) {
+pub(crate) fn evidence(history: &History, origin: Vertex, status: ChangeStatus) -> Option<Evidence> {
+    let cause = status.cause.filter(|cause| history.with_merges(*cause).all(|one| one != origin))?;
+    let (kind, words) = match (status.presence, status.has_original) {
         (Presence::Absent, _) => return None,
         (Presence::Reverted, _) => (EvidenceKind::Revert, "reverted by"),
         (Presence::Present, false) if !history.is_in_default_branch(cause) => (EvidenceKind::Backport, "as backport"),
         (Presence::Present, false) => (EvidenceKind::Copy, "as"),
-        (Presence::Present, true) if history.is_ancestor(origin, cause) && finding.doubt.is_none() => {
+        (Presence::Present, true) if history.is_ancestor(origin, cause) && status.doubt.is_none() => {
             (EvidenceKind::Copy, "reapplied by")
         }
         (Presence::Present, true) => return None,
@@ -25,7 +25,7 @@ pub(crate) fn evidence(history: &History, origin: Vertex, finding: Finding) -> O
 }
 
 /// The revert that the old side of a comparison has, if the new side has the change without having applied it again.
-pub(super) fn undone_revert(history: &History, origin: Vertex, [old, new]: [Finding; 2]) -> Option<Evidence> {
+pub(super) fn undone_revert(history: &History, origin: Vertex, [old, new]: [ChangeStatus; 2]) -> Option<Evidence> {
     let revert = old.cause.filter(|_| old.presence == Presence::Reverted)?;
     let is_reapplied =
         history.is_ancestor(revert, new.cause?) || (new.has_original && evidence(history, origin, new).is_some());
@@ -33,8 +33,8 @@ pub(super) fn undone_revert(history: &History, origin: Vertex, [old, new]: [Find
     evidence(history, origin, old).filter(|_| !is_reapplied).map(|revert| Evidence { message, ..revert })
 }
 
-pub(crate) fn doubt(history: &History, finding: Finding) -> Option<String> {
-    finding.doubt.map(|doubt| match doubt {
+pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
+    status.doubt.map(|doubt| match doubt {
         Doubt::MayBeReverted(by) => format!("may be reverted by {}", name(history, by)),
         Doubt::PartlyReverted(by) => format!("partly reverted by {}", name(history, by)),
         Doubt::PartlyCopied(by) => format!("partly copied by {}", name(history, by)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::history::{Finding, History, Reach};
+use plimsoll_domain::history::{ChangeStatus, Containment, History};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -24,7 +24,7 @@ pub(super) struct LocatedChange<'a> {
     pub(super) history: Arc<History>,
     /// Those of the repository's queues.
     pub(super) heads: Vec<Option<CommitId>>,
-    pub(super) reach: Reach,
+    pub(super) containment: Containment,
 }
 
 impl<'a> LocatedChange<'a> {
@@ -41,8 +41,8 @@ impl<'a> LocatedChange<'a> {
         let mut locations = Vec::new();
         for repository in &repositories {
             let View { history, heads } = lookup.view(repository).await?;
-            let reach = follow(&history, change, own.is_some());
-            locations.extend(reach.map(|reach| Self { repository, history, heads, reach }));
+            let containment = follow(&history, change, own.is_some());
+            locations.extend(containment.map(|containment| Self { repository, history, heads, containment }));
         }
         if locations.is_empty() {
             match (&change.asked_commit, &change.merge, &change.record) {
@@ -58,8 +58,8 @@ impl<'a> LocatedChange<'a> {
     }
 
     /// Gives a step the evidence and the doubt of a finding, in its fields and in its message.
-    pub(super) fn explain(&self, step: &mut WhereStep, finding: Finding) {
-        step.evidence = self.evidence(finding);
+    pub(super) fn explain(&self, step: &mut WhereStep, status: ChangeStatus) {
+        step.evidence = self.evidence(status);
         let is_named_already = |evidence: &Evidence| {
             step.kind() == StepKind::Merged
                 && evidence.kind() == EvidenceKind::Revert
@@ -69,19 +69,19 @@ impl<'a> LocatedChange<'a> {
         if let Some(evidence) = step.evidence.as_ref().filter(|evidence| !is_named_already(evidence)) {
             step.message = format!("{}, {}", step.message, evidence.message);
         }
-        self.add_doubt(step, finding);
+        self.add_doubt(step, status);
     }
 
-    pub(super) fn add_doubt(&self, step: &mut WhereStep, finding: Finding) {
-        step.doubt = doubt(&self.history, finding);
+    pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus) {
+        step.doubt = doubt(&self.history, status);
         if let Some(doubt) = &step.doubt {
             step.message = format!("{} ({doubt})", step.message);
         }
     }
 
     /// `None` if the change itself is the cause.
-    pub(super) fn evidence(&self, finding: Finding) -> Option<Evidence> {
-        evidence(&self.history, self.reach.origin, finding)
+    pub(super) fn evidence(&self, status: ChangeStatus) -> Option<Evidence> {
+        evidence(&self.history, self.containment.origin, status)
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn miss_if_newer<'a>(lookup: &Lookup<'a>, repository: &'a Arc<Followe
 }
 
 /// A reported merge commit goes before the numbers in messages. Those count only in the pull request's own repository.
-fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Reach> {
+fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Containment> {
     if let Some(asked) = &change.asked_commit {
         return Some(history.follow_commit(history.find(asked.digits())?));
     }

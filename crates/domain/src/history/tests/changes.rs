@@ -2,7 +2,7 @@
 
 use super::super::Doubt;
 use super::Presence::{Absent, Present, Reverted};
-use super::{Commits, History, Refs, Repository, finding, follow, id, number, presences, vertex};
+use super::{Commits, History, Refs, Repository, follow, id, number, presences, status, vertex};
 use crate::ledger::validation::{Commit, Label};
 use crate::timestamp::UnixNanos;
 
@@ -17,9 +17,9 @@ fn an_octopus_merge_brings_in_all_its_branches_and_its_revert_takes_them_out() {
     let revert = repository.revert("main", merge);
     let history = repository.history();
     for side in sides {
-        let reach = history.follow_commit(vertex(&history, side));
-        assert_eq!(presences(&history, &reach, [0, merge, revert]), [Absent, Present, Reverted]);
-        assert_eq!(history.with_merges(reach.origin).last(), Some(vertex(&history, merge)));
+        let containment = history.follow_commit(vertex(&history, side));
+        assert_eq!(presences(&history, &containment, [0, merge, revert]), [Absent, Present, Reverted]);
+        assert_eq!(history.with_merges(containment.origin).last(), Some(vertex(&history, merge)));
     }
 }
 
@@ -50,9 +50,12 @@ fn a_second_revert_of_the_first_commit_undoes_its_reapplication() {
     let revert = repository.revert("main", change);
     let (again, last) = (repository.revert("main", revert), repository.revert("main", change));
     let history = repository.history();
-    let reach = follow(&history, 7);
-    assert_eq!(presences(&history, &reach, [change, revert, again, last]), [Present, Reverted, Present, Reverted]);
-    let turns = Vec::from_iter(reach.turns(vertex(&history, last)).into_iter().map(|(at, _)| at));
+    let containment = follow(&history, 7);
+    assert_eq!(
+        presences(&history, &containment, [change, revert, again, last]),
+        [Present, Reverted, Present, Reverted]
+    );
+    let turns = Vec::from_iter(containment.turns(vertex(&history, last)).into_iter().map(|(at, _)| at));
     assert_eq!(turns, [change, revert, again, last].map(|commit| vertex(&history, commit)));
 }
 
@@ -78,14 +81,14 @@ fn a_pull_request_is_in_doubt_until_all_its_commits_are_reverted_or_copied() {
     let reverts = [1, 2].map(|part| repository.revert("main", part));
     let copies = [1, 2].map(|part| repository.pick("1.x", part));
     let history = repository.history();
-    let reach = follow(&history, 7);
-    let [reverted, copied] = [reverts[0], copies[0]].map(|commit| finding(&history, &reach, commit));
+    let containment = follow(&history, 7);
+    let [reverted, copied] = [reverts[0], copies[0]].map(|commit| status(&history, &containment, commit));
     assert_eq!(
         (reverted.presence, reverted.doubt),
         (Present, Some(Doubt::PartlyReverted(vertex(&history, reverts[0]))))
     );
     assert_eq!((copied.presence, copied.doubt), (Absent, Some(Doubt::PartlyCopied(vertex(&history, copies[0])))));
-    assert_eq!(presences(&history, &reach, [reverts[1], copies[1]]), [Reverted, Present]);
+    assert_eq!(presences(&history, &containment, [reverts[1], copies[1]]), [Reverted, Present]);
 }
 
 #[test]
@@ -118,8 +121,8 @@ fn a_reported_rebase_is_reverted_by_its_number() {
     let (rebased, revert) = (repository.commit("main", "Log in"), repository.commit("main", "Revert #7 (#9)"));
     let history = repository.history();
     assert_eq!(history.merge_of(number(7)), None);
-    let reach = history.follow_pull_request(number(7), vertex(&history, rebased));
-    assert_eq!(presences(&history, &reach, [0, rebased, revert]), [Absent, Present, Reverted]);
+    let containment = history.follow_pull_request(number(7), vertex(&history, rebased));
+    assert_eq!(presences(&history, &containment, [0, rebased, revert]), [Absent, Present, Reverted]);
 }
 
 #[test]

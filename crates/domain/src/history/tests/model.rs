@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::super::Doubt;
 use super::super::graph::Graph;
 use super::comparison::Reported;
-use super::{Commits, History, Presence, Repository, finding, id, vertex};
+use super::{Commits, History, Presence, Repository, id, status, vertex};
 use crate::history::{Change, Changes, Direction};
 
 const BRANCHES: [&str; 4] = ["main", "a", "b", "c"];
@@ -190,9 +190,9 @@ impl Model {
 
     fn check_changes(&self, history: &History) -> Result<(), TestCaseError> {
         for &change in &self.changes {
-            let reach = history.follow_commit(vertex(history, change));
+            let containment = history.follow_commit(vertex(history, change));
             for (at, files) in self.files.iter().enumerate() {
-                let found = finding(history, &reach, at);
+                let found = status(history, &containment, at);
                 let is_right = (found.presence == Presence::Present) == (files >> change & 1 == 1)
                     && found.doubt.is_none()
                     && found.has_original == self.is_ancestor(change, at);
@@ -205,7 +205,8 @@ impl Model {
     fn check_pull_requests(&self, history: &History) -> Result<(), TestCaseError> {
         for &merge in &self.pull_requests {
             let Some((added @ 1.., 0)) = self.diff(merge) else { continue };
-            let reach = history.follow_pull_request(super::number(merge.try_into().unwrap()), vertex(history, merge));
+            let containment =
+                history.follow_pull_request(super::number(merge.try_into().unwrap()), vertex(history, merge));
             let inside = self.brought_in(merge);
             // What a backport has copied is not that backport.
             if members(inside).any(|part| !self.is_merge(part) && !self.changes.contains(&part)) {
@@ -217,7 +218,7 @@ impl Model {
             };
             let counts = |at: &usize| inside >> at & 1 == 0 && !members(self.ancestors[*at]).any(is_bypass);
             for at in (0..self.files.len()).filter(counts) {
-                let (found, has) = (finding(history, &reach, at), self.files[at] & added);
+                let (found, has) = (status(history, &containment, at), self.files[at] & added);
                 let is_right = match found.doubt {
                     Some(Doubt::MayBeReverted(_)) => false,
                     Some(_) => has != 0 && has != added,
@@ -277,15 +278,15 @@ proptest! {
         let all = BTreeSet::from_iter(commits.iter().flat_map(|head| changes.latest(*head, 64)));
         // A pull request that carries along other changes is not listed for their sake.
         let has_only_own_commits = |change: &Change| {
-            let parts = history.trace(change.commit, change.number).parts;
+            let parts = history.commits_of(change.commit, change.number).parts;
             parts.into_iter().all(|part| changes.behind(vec![part]) == BTreeSet::from([*change]))
         };
         let reaches = Vec::from_iter(all.iter().map(|change| (*change, change.follow(history))));
         let from = from % commits.len();
         for to in 0..commits.len() {
-            let has = |reach, side| finding(history, reach, side).presence == Presence::Present;
-            let differing = reaches.iter().filter(|(_, reach)| has(reach, from) != has(reach, to));
-            let expected = BTreeSet::from_iter(differing.map(|(change, reach)| (*change, has(reach, to))));
+            let has = |containment, side| status(history, containment, side).presence == Presence::Present;
+            let differing = reaches.iter().filter(|(_, containment)| has(containment, from) != has(containment, to));
+            let expected = BTreeSet::from_iter(differing.map(|(change, containment)| (*change, has(containment, to))));
             let found = changes.between(commits[from], commits[to]).unwrap();
             let listed = BTreeSet::from_iter(found.iter().map(|one| (one.change, one.direction == Direction::Arrives)));
             let left_out = expected.difference(&listed).filter(|(change, _)| has_only_own_commits(change));

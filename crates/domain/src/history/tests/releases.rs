@@ -6,7 +6,7 @@ use super::{History, Presence, Repository, follow};
 fn shown(repository: &Repository) -> Vec<String> {
     let history = repository.history();
     let releases = history.releases(&follow(&history, 7));
-    let names = releases.iter().map(|release| match release.finding.presence {
+    let names = releases.iter().map(|release| match release.status.presence {
         Presence::Present if release.is_pre_release => format!("{} (pre-release)", release.tag),
         Presence::Present => release.tag.to_owned(),
         presence => format!("{} ({presence:?})", release.tag),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use plimsoll_domain::history::{Change, Presence, Reach, Vertex};
+use plimsoll_domain::history::{Change, Containment, Presence, Vertex};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence};
 use tokio::task::yield_now;
@@ -58,8 +58,8 @@ pub(crate) async fn list_rollout_changes(
         let mut latest = comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await?;
         latest.retain(|change| matches(history.summary(change.commit)));
         for change in latest.into_iter().take(filter.limit() - items.len()) {
-            let reach = change.follow(history);
-            items.push(describe(&comparer, &trunk, &linked, change, &reach).await?);
+            let containment = change.follow(history);
+            items.push(describe(&comparer, &trunk, &linked, change, &containment).await?);
             yield_now().await;
         }
         if items.len() == filter.limit() {
@@ -98,19 +98,19 @@ async fn describe(
     trunk: &Trunk<'_>,
     environments: &[Side],
     change: Change,
-    reach: &Reach,
+    containment: &Containment,
 ) -> Result<RolloutChange, LedgerError> {
     let history = &comparer.history;
     let validation = comparer.validation(change.commit).await?;
     let running = environments.iter().filter_map(|environment| {
-        let finding = reach.at(environment.commit);
-        (finding.presence == Presence::Present).then(|| RolloutPresence {
+        let status = containment.at(environment.commit);
+        (status.presence == Presence::Present).then(|| RolloutPresence {
             environment: environment.name.clone(),
-            evidence: evidence(history, change.commit, finding),
-            doubt: doubt(history, finding),
+            evidence: evidence(history, change.commit, status),
+            doubt: doubt(history, status),
         })
     });
-    let at_head = reach.at(trunk.head);
+    let at_head = containment.at(trunk.head);
     Ok(RolloutChange {
         of: comparer.name_of(change),
         label: change.number.map_or_else(|| history.id(change.commit).short().to_owned(), |number| number.to_string()),

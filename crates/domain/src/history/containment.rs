@@ -34,7 +34,7 @@ pub enum Doubt {
 
 /// What a commit has of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Finding {
+pub struct ChangeStatus {
     pub presence: Presence,
     /// The change itself, or the copy or revert that decides.
     pub cause: Option<Vertex>,
@@ -45,7 +45,7 @@ pub struct Finding {
 
 /// Where a change is in one history.
 #[derive(Debug)]
-pub struct Reach {
+pub struct Containment {
     /// The commit of the change.
     pub origin: Vertex,
     /// The first event. No earlier commit has anything of the change.
@@ -91,7 +91,7 @@ type Effects = BTreeMap<Vertex, Effect>;
 type ByEvents = BTreeMap<Vec<u64>, Vec<usize>>;
 
 /// The commits that a change consists of.
-pub(super) struct Traced {
+pub(super) struct ChangeCommits {
     pub(super) origin: Vertex,
     /// The commit that has all parts before their merge.
     pub(super) head: Option<Vertex>,
@@ -101,24 +101,29 @@ pub(super) struct Traced {
     pub(super) named: Vec<(Vertex, Effect)>,
 }
 
-impl Traced {
+impl ChangeCommits {
     /// Whether any commit copies or reverts it, or may do that.
     pub(super) fn is_linked(&self, links: &Links) -> bool {
         self.parts.iter().any(|part| !effects(links, *part, &self.named).is_empty())
     }
 
-    /// What a [`Reach`] finds for a change that is not linked.
-    pub(super) fn by_ancestry(&self, graph: &Graph, at: Vertex) -> Finding {
+    /// What a [`Containment`] finds for a change that is not linked.
+    pub(super) fn by_ancestry(&self, graph: &Graph, at: Vertex) -> ChangeStatus {
         let cause = self.head.into_iter().chain([self.origin]).find(|whole| graph.is_ancestor(*whole, at));
         let presence = if cause.is_some() { Presence::Present } else { Presence::Absent };
-        Finding { presence, cause, has_original: cause.is_some() && graph.is_ancestor(self.origin, at), doubt: None }
+        ChangeStatus {
+            presence,
+            cause,
+            has_original: cause.is_some() && graph.is_ancestor(self.origin, at),
+            doubt: None,
+        }
     }
 }
 
-impl Reach {
-    pub(super) fn new(graph: &Graph, links: &Links, traced: &Traced) -> Self {
-        let (origin, head) = (traced.origin, traced.head);
-        let (parts, named) = (&traced.parts[..], &traced.named);
+impl Containment {
+    pub(super) fn new(graph: &Graph, links: &Links, commits: &ChangeCommits) -> Self {
+        let (origin, head) = (commits.origin, commits.head);
+        let (parts, named) = (&commits.parts[..], &commits.named);
         let of_parts =
             |parts: &[Vertex]| parts.iter().map(|part| effects(links, *part, named)).collect::<BTreeSet<_>>();
         // Parts with the same copies and reverts share a bit.
@@ -141,7 +146,7 @@ impl Reach {
             events.insert(whole, Event { adds: all_parts, ..Event::default() });
         }
         let start = events.first_key_value().map_or(0, |(first, _)| first.index());
-        let mut reach = Self {
+        let mut containment = Self {
             origin,
             start,
             stretch_of: Vec::with_capacity(graph.len() - start),
@@ -149,23 +154,23 @@ impl Reach {
             regions: vec![Region { events: vec![0; events.len().div_ceil(64)], ..Region::default() }],
             all_parts,
         };
-        reach.sweep(graph, &events);
-        reach
+        containment.sweep(graph, &events);
+        containment
     }
 
-    pub fn at(&self, vertex: Vertex) -> Finding {
-        self.finding(self.stretches[self.stretch(vertex) as usize].region)
+    pub fn at(&self, vertex: Vertex) -> ChangeStatus {
+        self.status(self.stretches[self.stretch(vertex) as usize].region)
     }
 
     /// The commits of a first-parent line at which the change has come or gone, oldest first.
-    pub fn turns(&self, head: Vertex) -> Vec<(Vertex, Finding)> {
+    pub fn turns(&self, head: Vertex) -> Vec<(Vertex, ChangeStatus)> {
         let (mut turns, mut index) = (Vec::new(), self.stretch(head));
         while index != 0 {
             let Stretch { region, first, before } = self.stretches[index as usize];
-            let finding = self.finding(region);
-            let had_it = self.finding(self.stretches[before as usize].region).presence == Presence::Present;
-            if had_it != (finding.presence == Presence::Present) {
-                turns.push((first, finding));
+            let status = self.status(region);
+            let had_it = self.status(self.stretches[before as usize].region).presence == Presence::Present;
+            if had_it != (status.presence == Presence::Present) {
+                turns.push((first, status));
             }
             index = before;
         }
@@ -177,7 +182,7 @@ impl Reach {
         vertex.index().checked_sub(self.start).map_or(0, |index| self.stretch_of[index])
     }
 
-    fn finding(&self, region: usize) -> Finding {
+    fn status(&self, region: usize) -> ChangeStatus {
         let Region { present, reverted, cause, has_original, doubt, .. } = self.regions[region];
         let (presence, doubt) = match (present, reverted) {
             (0, 0) => (Presence::Absent, None),
@@ -186,7 +191,7 @@ impl Reach {
             _ if present | reverted == self.all_parts => (Presence::Present, cause.map(Doubt::PartlyReverted)),
             _ => (Presence::Absent, cause.map(Doubt::PartlyCopied)),
         };
-        Finding { presence, cause, has_original, doubt }
+        ChangeStatus { presence, cause, has_original, doubt }
     }
 
     fn sweep(&mut self, graph: &Graph, events: &BTreeMap<Vertex, Event>) {

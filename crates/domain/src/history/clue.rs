@@ -18,12 +18,12 @@ pub struct Number {
     pub sign: Sign,
 }
 
-/// A hash of text. Its bytes keep a [`Trace`] small.
+/// A hash of text. Its bytes keep a [`Clue`] small.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key([u8; 8]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Trace {
+pub(super) struct Clue {
     pub(super) link: Link,
     pub(super) target: Target,
 }
@@ -40,7 +40,7 @@ pub(super) enum Link {
     Follows,
     /// Commits with this `Change-Id` are copies of each other.
     SameChange,
-    /// Of a commit's traces that name something, those with the lowest rank count.
+    /// Of a commit's clues that name something, those with the lowest rank count.
     Reverts { rank: u8 },
     /// Undoes the revert of its target.
     Reapplies { rank: u8 },
