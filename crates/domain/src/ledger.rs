@@ -37,7 +37,7 @@ pub use epochs::begin_epoch;
 pub use event::{Event, EventBody, Origin};
 pub use fold::{Applied, Draft, FOLD_VERSION, REMEMBERED_FOR_NANOS};
 pub use numbers::{Epoch, Epochs, Expected, RevisionNumber, Sequence, Version};
-pub use rows::{Answer, Change, Key, PathUse, Row, Rows, Stored, StreamHead, Unnamed, UsedBlob, epochs};
+pub use rows::{Key, PathUse, RetryAnswer, Row, RowChange, Rows, Stored, StreamHead, Unnamed, UsedBlob, epochs};
 pub use ruling::Refusal;
 pub use state::State;
 pub use text::{Digest, NotADigest, TEXT_WITHIN_BYTES_MAX, Text};

@@ -9,7 +9,7 @@
 use super::command::{Actor, CommandId};
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Version};
-use super::rows::{self, Change, Row, Rows};
+use super::rows::{self, Row, RowChange, Rows};
 use crate::id::LedgerId;
 use crate::timestamp::UnixNanos;
 
@@ -31,16 +31,16 @@ pub fn begin_epoch<State: Rows>(
 }
 
 /// The row changes of that event.
-pub(super) fn fold<State: Rows>(state: &State, epoch: Epoch) -> Result<Vec<Change>, State::Error> {
+pub(super) fn fold<State: Rows>(state: &State, epoch: Epoch) -> Result<Vec<RowChange>, State::Error> {
     let mut epochs = rows::epochs(state)?;
     epochs.0.push(epoch);
-    Ok(vec![Change::Put(Row::Epochs(epochs))])
+    Ok(vec![RowChange::Put(Row::Epochs(epochs))])
 }
 
 /// Other numbers are in their events. The version of a package is counted when an event is folded, so it is lifted here.
-pub(super) fn lift_package_versions<State: Rows>(state: &State, changes: &mut [Change]) -> Result<(), State::Error> {
+pub(super) fn lift_package_versions<State: Rows>(state: &State, changes: &mut [RowChange]) -> Result<(), State::Error> {
     for change in changes {
-        if let Change::Put(Row::Package(package)) = change {
+        if let RowChange::Put(Row::Package(package)) = change {
             package.version = package.version.max(Version::new(rows::epochs(state)?.floor()).next());
         }
     }

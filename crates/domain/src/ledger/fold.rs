@@ -8,7 +8,7 @@ use super::environments::{Deployment, EnvironmentName};
 use super::epochs;
 use super::event::{Event, EventBody, Origin};
 use super::numbers::{Epoch, Sequence};
-use super::rows::{self, Answer, Change, Key, Row, Rows, StreamHead};
+use super::rows::{self, Key, RetryAnswer, Row, RowChange, Rows, StreamHead};
 use super::{directives, environments, packages, validation};
 use crate::digester::Digester;
 
@@ -26,7 +26,7 @@ const EXPIRED_AT_ONCE: usize = 2;
 ///
 /// # Panics
 /// If it is not the next one.
-pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<Change>, State::Error> {
+pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<RowChange>, State::Error> {
     let before = rows::stream_head(state)?;
     assert_eq!(event.sequence, before.last.next(), "events are folded in their order");
     let mut changes = match &event.body {
@@ -41,10 +41,10 @@ pub(super) fn fold<State: Rows>(state: &State, event: &Event) -> Result<Vec<Chan
         EventBody::Announcements(advance) => advance.fold(),
     };
     epochs::lift_package_versions(state, &mut changes)?;
-    let answer = Answer { command_digest: event.origin.command_digest, by: event.answered_by() };
-    changes.push(Change::Add(Row::Answer(event.origin.command.clone(), answer)));
+    let answer = RetryAnswer { command_digest: event.origin.command_digest, by: event.answered_by() };
+    changes.push(RowChange::Add(Row::Answer(event.origin.command.clone(), answer)));
     let remembered_from = expire_answers(state, event, before.remembered_from, &mut changes)?;
-    changes.push(Change::Put(Row::StreamHead(StreamHead {
+    changes.push(RowChange::Put(Row::StreamHead(StreamHead {
         last: event.sequence,
         last_at: event.origin.created_at,
         remembered_from,
@@ -58,7 +58,7 @@ fn expire_answers<State: Rows>(
     state: &State,
     event: &Event,
     from: Sequence,
-    changes: &mut Vec<Change>,
+    changes: &mut Vec<RowChange>,
 ) -> Result<Sequence, State::Error> {
     let mut from = from.max(Sequence::new(1));
     for _ in 0..EXPIRED_AT_ONCE {
@@ -67,7 +67,7 @@ fn expire_answers<State: Rows>(
             break;
         }
         if command != event.origin.command {
-            changes.push(Change::Remove(Key::Answer(command)));
+            changes.push(RowChange::Remove(Key::Answer(command)));
         }
         from = from.next();
     }
@@ -136,9 +136,9 @@ impl<'a, State: Rows> Draft<'a, State> {
         }
         for change in fold(self, event)? {
             let (key, row, is_new) = match change {
-                Change::Add(row) => (row.key(), Some(row), true),
-                Change::Put(row) => (row.key(), Some(row), false),
-                Change::Remove(key) => (key, None, false),
+                RowChange::Add(row) => (row.key(), Some(row), true),
+                RowChange::Put(row) => (row.key(), Some(row), false),
+                RowChange::Remove(key) => (key, None, false),
             };
             self.rows.entry(key).or_insert(Pending { row: None, is_new }).row = row;
         }
@@ -147,10 +147,10 @@ impl<'a, State: Rows> Draft<'a, State> {
     }
 
     /// The changes in key order, and the cached rows of the base state, with `None` for a missing row.
-    pub fn into_changes(self) -> (impl Iterator<Item = Change>, BTreeMap<Key, Option<Row>>) {
+    pub fn into_changes(self) -> (impl Iterator<Item = RowChange>, BTreeMap<Key, Option<Row>>) {
         let changes = self.rows.into_iter().filter_map(|(key, Pending { row, is_new })| match row {
-            Some(row) => Some(if is_new { Change::Add(row) } else { Change::Put(row) }),
-            None => (!is_new).then_some(Change::Remove(key)),
+            Some(row) => Some(if is_new { RowChange::Add(row) } else { RowChange::Put(row) }),
+            None => (!is_new).then_some(RowChange::Remove(key)),
         });
         (changes, self.base_rows.into_inner())
     }

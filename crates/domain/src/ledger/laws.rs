@@ -302,8 +302,8 @@ proptest! {
             .into_changes()
             .0
             .filter_map(|change| match change {
-                Change::Add(row) | Change::Put(row) => Some(row),
-                Change::Remove(_) => None,
+                RowChange::Add(row) | RowChange::Put(row) => Some(row),
+                RowChange::Remove(_) => None,
             })
             .collect();
         prop_assert!(changed.iter().eq(ledger.state.rows()));

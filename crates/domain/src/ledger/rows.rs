@@ -77,7 +77,7 @@ pub enum Key {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Row {
     StreamHead(StreamHead),
-    Answer(CommandId, Answer),
+    Answer(CommandId, RetryAnswer),
     Directive(Directive),
     WrittenBy(Sequence, DirectiveId),
     Revision(Revision),
@@ -112,7 +112,7 @@ pub enum Row {
 
 /// The stored answer for a retry of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Answer {
+pub struct RetryAnswer {
     pub command_digest: u128,
     /// The event that answers it.
     pub by: Sequence,
@@ -216,7 +216,7 @@ impl Row {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Change {
+pub enum RowChange {
     /// Inserts a row. The rules of `decide` guarantee that its key is free, so the store need not read it.
     Add(Row),
     Put(Row),
@@ -271,7 +271,7 @@ readers! {
     epochs_row(Key::Epochs,) -> Epochs(epochs: Epochs);
     unnamed_row(Key::Unnamed,) -> Unnamed(unnamed: Unnamed);
     stored_row(Key::Stored,) -> Stored(stored: Stored);
-    answer(Key::Answer(command.clone()), command: &CommandId) -> Answer(answer: Answer);
+    answer(Key::Answer(command.clone()), command: &CommandId) -> Answer(answer: RetryAnswer);
     directive(Key::Directive(id.clone()), id: &DirectiveId) -> Directive(directive: Directive);
     pull_request(Key::PullRequest(url.clone()), url: &PullRequestUrl) -> PullRequest(pull_request: PullRequest);
     merge(Key::Merge(url.clone()), url: &PullRequestUrl) -> Merge(merge: MergeCommit);

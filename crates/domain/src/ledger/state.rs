@@ -8,7 +8,7 @@ use super::environments::{Deployment, EnvironmentName, Timeline};
 use super::event::{Event, Origin};
 use super::numbers::{RevisionNumber, Sequence};
 use super::packages::{DeletedPackage, Facet, File, Package, Upload};
-use super::rows::{self, Change, Key, PathUse, Row, Rows, Unnamed, UsedBlob};
+use super::rows::{self, Key, PathUse, Row, RowChange, Rows, Unnamed, UsedBlob};
 use super::validation::{self, QueueState};
 
 /// The state of one tenant in memory: for tests, and to verify a store against its events.
@@ -32,12 +32,12 @@ impl State {
         self.origins.insert(event.sequence, event.origin.clone());
         for change in changes {
             match change {
-                Change::Add(row) => {
+                RowChange::Add(row) => {
                     let before = self.rows.insert(row.key(), row);
                     assert!(!cfg!(test) || before.is_none(), "{event:?} adds a row where {before:?} is");
                 }
-                Change::Put(row) => drop(self.rows.insert(row.key(), row)),
-                Change::Remove(key) => drop(self.rows.remove(&key)),
+                RowChange::Put(row) => drop(self.rows.insert(row.key(), row)),
+                RowChange::Remove(key) => drop(self.rows.remove(&key)),
             }
         }
     }

@@ -8,7 +8,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Event, Place, Timeline};
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::ledger::{
-    Change, Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, Sequence, decide, epochs,
+    Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, RowChange, Sequence, decide, epochs,
 };
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::{Ledger, LedgerError, merge_histories};
@@ -61,8 +61,8 @@ impl<'a> Environments<'a> {
             }
         }
         let pending_rows = draft.into_changes().0.map(|change| match change {
-            Change::Add(row) | Change::Put(row) => (row.key(), Some(row)),
-            Change::Remove(key) => (key, None),
+            RowChange::Add(row) | RowChange::Put(row) => (row.key(), Some(row)),
+            RowChange::Remove(key) => (key, None),
         });
         let pending_rows = pending_rows.collect();
         Ok(Self {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Applied, Change, Draft, Event};
+use plimsoll_domain::ledger::{Applied, Draft, Event, RowChange};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_wire::record::ledger::{
     Entry, EventError, LogBody, LogEntry, RecordedEvent, StoredApplied, TextPart, decode_entry, encode_applied,
@@ -129,9 +129,9 @@ impl LedgerWriter {
             let (changes, mut read) = draft.into_changes();
             for change in changes {
                 let (key, value, is_new) = match change {
-                    Change::Add(row) => (row.key(), Some(encode_row(&row)), true),
-                    Change::Put(row) => (row.key(), Some(encode_row(&row)), false),
-                    Change::Remove(key) => (key, None, false),
+                    RowChange::Add(row) => (row.key(), Some(encode_row(&row)), true),
+                    RowChange::Put(row) => (row.key(), Some(encode_row(&row)), false),
+                    RowChange::Remove(key) => (key, None, false),
                 };
                 let (known, key) = (read.remove(&key), layout::row(tenant, &key));
                 let before = match known {

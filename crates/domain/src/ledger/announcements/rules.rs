@@ -4,7 +4,7 @@ use super::{Advance, Consumer, Cursor};
 use crate::ledger::environments::EnvironmentName;
 use crate::ledger::event::EventBody;
 use crate::ledger::packages::Subject;
-use crate::ledger::rows::{self, Change, Row, Rows};
+use crate::ledger::rows::{self, Row, RowChange, Rows};
 use crate::ledger::ruling::Ruling;
 
 impl Consumer {
@@ -30,8 +30,8 @@ impl Advance {
         })
     }
 
-    pub(in crate::ledger) fn fold(&self) -> Vec<Change> {
+    pub(in crate::ledger) fn fold(&self) -> Vec<RowChange> {
         let baseline = self.baseline.clone().map(|baseline| Row::Baseline(self.cursor.consumer.clone(), baseline));
-        baseline.into_iter().chain([Row::AnnouncementCursor(self.cursor.clone())]).map(Change::Put).collect()
+        baseline.into_iter().chain([Row::AnnouncementCursor(self.cursor.clone())]).map(RowChange::Put).collect()
     }
 }

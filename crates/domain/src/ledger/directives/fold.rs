@@ -7,18 +7,18 @@ use super::pull_request_url::PullRequestUrl;
 use super::repository::Repository;
 use crate::ledger::event;
 use crate::ledger::numbers::{RevisionNumber, Sequence};
-use crate::ledger::rows::{self, Change, Key, Row, Rows};
+use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
 
 /// The row changes of an event, besides those that every event makes.
 pub(in crate::ledger) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,
     body: &Event,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     Ok(match body {
         Event::Written { directive, frozen } => {
             let mut changes = written(state, directive)?;
-            changes.push(Change::Add(Row::WrittenBy(event.sequence, directive.id.clone())));
+            changes.push(RowChange::Add(Row::WrittenBy(event.sequence, directive.id.clone())));
             if let (Some(number), Some(_)) = (frozen, &directive.pull_request) {
                 changes.extend(freeze(state, event, directive, *number)?);
             }
@@ -29,16 +29,16 @@ pub(in crate::ledger) fn fold<State: Rows>(
             let Some(known) = rows::pull_request(state, url)? else { return Ok(Vec::new()) };
             let mut changes = update_directives(state, &known, *reported)?;
             let reported = PullRequest { state: *reported, since: event.sequence, ..known };
-            changes.push(Change::Put(Row::PullRequest(reported)));
+            changes.push(RowChange::Put(Row::PullRequest(reported)));
             changes
         }
         Event::MergeReported { url, commit } => {
             let (reported_by, reported_at) = (event.sequence, event.origin.created_at);
             let merge = MergeCommit { url: url.clone(), commit: commit.clone(), reported_by, reported_at };
             let corrected =
-                rows::merge(state, url)?.map(|before| Change::Remove(Key::MergedBy(before.commit, before.url)));
+                rows::merge(state, url)?.map(|before| RowChange::Remove(Key::MergedBy(before.commit, before.url)));
             let rows = [Row::MergedBy(commit.clone(), url.clone()), Row::Merge(merge)];
-            corrected.into_iter().chain(rows.map(Change::Put)).collect()
+            corrected.into_iter().chain(rows.map(RowChange::Put)).collect()
         }
         Event::PullRequestSeen { report, is_other_state, forgets_oldest } => {
             let (known, mut changes) = match rows::pull_request(state, &report.url)? {
@@ -51,7 +51,7 @@ pub(in crate::ledger) fn fold<State: Rows>(
                 }
             };
             changes.extend(record_address(state, report)?);
-            changes.push(Change::Put(Row::PullRequest(PullRequest {
+            changes.push(RowChange::Put(Row::PullRequest(PullRequest {
                 state: report.state,
                 since: if *is_other_state { event.sequence } else { known.since },
                 updated_at: report.updated_at.or(known.updated_at),
@@ -72,12 +72,12 @@ fn update_directives<State: Rows>(
     state: &State,
     known: &PullRequest,
     reported: PullRequestState,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let mut changes = Vec::with_capacity(known.revisions.len() + 2);
     for (id, number) in known.revisions.iter().filter(|_| known.state != reported) {
         if let Some(mut directive) = rows::directive(state, id)? {
             directive.set_revision_state(*number, reported);
-            changes.push(Change::Put(Row::Directive(directive)));
+            changes.push(RowChange::Put(Row::Directive(directive)));
         }
     }
     Ok(changes)
@@ -89,35 +89,35 @@ fn enqueue_unnamed<State: Rows>(
     state: &State,
     url: &PullRequestUrl,
     forgets_oldest: bool,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let mut unnamed = rows::unnamed(state)?;
-    let mut changes = vec![Change::Add(Row::UnnamedPullRequest(unnamed.next, url.clone()))];
+    let mut changes = vec![RowChange::Add(Row::UnnamedPullRequest(unnamed.next, url.clone()))];
     unnamed.next += 1;
     if forgets_oldest && let Some(oldest) = rows::unnamed_pull_request(state, unnamed.first)? {
-        changes.push(Change::Remove(Key::UnnamedPullRequest(unnamed.first)));
+        changes.push(RowChange::Remove(Key::UnnamedPullRequest(unnamed.first)));
         unnamed.first += 1;
         if rows::pull_request(state, &oldest)?.is_some_and(|oldest| !oldest.is_named()) {
-            changes.push(Change::Remove(Key::PullRequest(oldest)));
+            changes.push(RowChange::Remove(Key::PullRequest(oldest)));
         }
     }
-    changes.push(Change::Put(Row::Unnamed(unnamed)));
+    changes.push(RowChange::Put(Row::Unnamed(unnamed)));
     Ok(changes)
 }
 
 /// Notes the address that the repository of a pull request has.
-fn record_address<State: Rows>(state: &State, report: &Report) -> Result<Option<Change>, State::Error> {
+fn record_address<State: Rows>(state: &State, report: &Report) -> Result<Option<RowChange>, State::Error> {
     let (Some(id), Some(address)) = (report.repository, report.url.repository()) else { return Ok(None) };
     let forge = report.url.forge();
     let known = rows::repository(state, forge, id)?;
     let mut repository = known.unwrap_or_else(|| Repository { forge: forge.into(), id, addresses: Vec::new() });
-    Ok(repository.add_address(address).then_some(Change::Put(Row::Repository(repository))))
+    Ok(repository.add_address(address).then_some(RowChange::Put(Row::Repository(repository))))
 }
 
 /// Replaces a directive's row, and removes its old index entry.
-fn written<State: Rows>(state: &State, directive: &Directive) -> Result<Vec<Change>, State::Error> {
+fn written<State: Rows>(state: &State, directive: &Directive) -> Result<Vec<RowChange>, State::Error> {
     let before = rows::directive(state, &directive.id)?.filter(|before| !before.is_retired);
-    let outdated = before.map(|before| Change::Remove(Key::WrittenBy(before.written_by)));
-    Ok(outdated.into_iter().chain([Change::Put(Row::Directive(directive.clone()))]).collect())
+    let outdated = before.map(|before| RowChange::Remove(Key::WrittenBy(before.written_by)));
+    Ok(outdated.into_iter().chain([RowChange::Put(Row::Directive(directive.clone()))]).collect())
 }
 
 /// Stores a directive's current text as the revision for its pull request.
@@ -126,7 +126,7 @@ fn freeze<State: Rows>(
     event: &event::Event,
     directive: &Directive,
     number: RevisionNumber,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let Some(url) = directive.pull_request.clone() else { return Ok(Vec::new()) };
     let revision = Revision {
         directive: directive.id.clone(),
@@ -139,7 +139,7 @@ fn freeze<State: Rows>(
     let known = rows::pull_request(state, &url)?;
     let mut pull_request = known.unwrap_or_else(|| new(url, event.sequence));
     pull_request.revisions.push((directive.id.clone(), number));
-    Ok(vec![Change::Add(Row::Revision(revision)), Change::Put(Row::PullRequest(pull_request))])
+    Ok(vec![RowChange::Add(Row::Revision(revision)), RowChange::Put(Row::PullRequest(pull_request))])
 }
 
 impl Directive {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::file::Blob;
 use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Change, Key, Row, Rows, Stored, UsedBlob};
+use crate::ledger::rows::{self, Key, Row, RowChange, Rows, Stored, UsedBlob};
 use crate::ledger::text::Digest;
 use crate::planted::{self, Bug};
 
@@ -19,15 +19,15 @@ pub(super) fn may_be_dropped<State: Rows>(
 }
 
 /// The row changes for one more reference to a blob.
-pub(super) fn add_reference<State: Rows>(state: &State, blob: &Blob) -> Result<Vec<Change>, State::Error> {
+pub(super) fn add_reference<State: Rows>(state: &State, blob: &Blob) -> Result<Vec<RowChange>, State::Error> {
     let mut changes = Vec::with_capacity(3);
     let uses = rows::blob(state, &blob.digest)?.map_or(0, |used| used.uses) + 1;
     if uses == 1 {
-        changes.push(Change::Put(Row::BlobBySha256(blob.sha256, blob.digest)));
+        changes.push(RowChange::Put(Row::BlobBySha256(blob.sha256, blob.digest)));
         let stored = rows::stored(state)?;
-        changes.push(Change::Put(Row::Stored(Stored { bytes: stored.bytes + blob.size, ..stored })));
+        changes.push(RowChange::Put(Row::Stored(Stored { bytes: stored.bytes + blob.size, ..stored })));
     }
-    changes.push(Change::Put(Row::Blob(UsedBlob { blob: *blob, uses })));
+    changes.push(RowChange::Put(Row::Blob(UsedBlob { blob: *blob, uses })));
     Ok(changes)
 }
 
@@ -52,18 +52,18 @@ pub(super) fn remove_references<State: Rows>(
     state: &State,
     released: impl Iterator<Item = Digest>,
     event: Sequence,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let mut uses = BTreeMap::new();
     released.for_each(|digest| *uses.entry(digest).or_insert(0) += 1);
     let (mut changes, mut stored) = (Vec::new(), rows::stored(state)?);
     for (digest, uses) in uses {
         let Some(used) = rows::blob(state, &digest)? else { continue };
         if used.uses > uses {
-            changes.push(Change::Put(Row::Blob(UsedBlob { uses: used.uses - uses, ..used })));
+            changes.push(RowChange::Put(Row::Blob(UsedBlob { uses: used.uses - uses, ..used })));
             continue;
         }
-        changes.push(Change::Remove(Key::Blob(digest)));
-        changes.push(Change::Remove(Key::BlobBySha256(used.blob.sha256)));
+        changes.push(RowChange::Remove(Key::Blob(digest)));
+        changes.push(RowChange::Remove(Key::BlobBySha256(used.blob.sha256)));
         let bytes = rows::subtract(
             state,
             stored.bytes,
@@ -72,6 +72,6 @@ pub(super) fn remove_references<State: Rows>(
         )?;
         stored = Stored { bytes, dropped_by: event };
     }
-    changes.push(Change::Put(Row::Stored(stored)));
+    changes.push(RowChange::Put(Row::Stored(stored)));
     Ok(changes)
 }

@@ -9,7 +9,7 @@ use super::package::{DeletedPackage, Package};
 use super::retention::replaced;
 use crate::ledger::event::{self, EventBody};
 use crate::ledger::numbers::Sequence;
-use crate::ledger::rows::{self, Change, Key, Row, Rows};
+use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
@@ -38,12 +38,12 @@ pub(super) fn judge<State: Rows>(
     })
 }
 
-pub(super) fn fold(package: &Package, event: &event::Event, deleted: &DeletedPackage) -> Vec<Change> {
+pub(super) fn fold(package: &Package, event: &event::Event, deleted: &DeletedPackage) -> Vec<RowChange> {
     let listed = if package.is_expired() { Vec::new() } else { Facet::of(package) };
-    let unlisted = listed.into_iter().map(|facet| Change::Remove(Key::Listed(facet, package.created_by)));
+    let unlisted = listed.into_iter().map(|facet| RowChange::Remove(Key::Listed(facet, package.created_by)));
     let by_digest = deleted.manifest.as_ref().map(Facet::deleted_manifest);
-    let by_digest = by_digest.map(|facet| Change::Add(Row::Listed(facet, package.created_by, package.id)));
+    let by_digest = by_digest.map(|facet| RowChange::Add(Row::Listed(facet, package.created_by, package.id)));
     let changed = Package { files_until: Some(AT_ONCE), hold: None, ..package.clone() };
-    let known = Change::Add(Row::DeletedPackage(deleted.clone()));
+    let known = RowChange::Add(Row::DeletedPackage(deleted.clone()));
     unlisted.chain(by_digest).chain([known]).chain(replaced(package, changed, event)).collect()
 }

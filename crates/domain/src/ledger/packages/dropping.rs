@@ -10,7 +10,7 @@ use super::relative_path::RelativePath;
 use super::retention::replaced;
 use super::{Event, blob_uses};
 use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{self, Change, Key, Rows};
+use crate::ledger::rows::{self, Key, RowChange, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
@@ -45,13 +45,13 @@ pub(super) fn fold<State: Rows>(
     event: &event::Event,
     package: &Package,
     paths: &[RelativePath],
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let (mut changes, mut taken) = (Vec::new(), BTreeSet::new());
     let mut released = Vec::new();
     let mut left = package.clone();
     for path in paths {
         let Some(file) = rows::file(state, package.id, path)? else { continue };
-        changes.push(Change::Remove(Key::File(package.id, file.path)));
+        changes.push(RowChange::Remove(Key::File(package.id, file.path)));
         // Nothing comes into the package any more: whether other files are in the same folders does not matter.
         taken.extend(file.compared_path.folders());
         taken.insert(file.compared_path);
@@ -59,13 +59,13 @@ pub(super) fn fold<State: Rows>(
         left.bytes = rows::subtract(state, left.bytes, file.blob.size, "a package has more bytes than it counts")?;
         released.push(file.blob.digest);
     }
-    changes.extend(taken.into_iter().map(|path| Change::Remove(Key::PathUse(package.id, path))));
+    changes.extend(taken.into_iter().map(|path| RowChange::Remove(Key::PathUse(package.id, path))));
     changes.extend(blob_uses::remove_references(state, released.into_iter(), event.sequence)?);
     if left.files > 0 {
         changes.extend(replaced(package, left, event));
     } else {
-        changes.extend(package.due_at().map(|due| Change::Remove(Key::Due(due, package.id))));
-        changes.push(Change::Remove(Key::Package(package.id)));
+        changes.extend(package.due_at().map(|due| RowChange::Remove(Key::Due(due, package.id))));
+        changes.push(RowChange::Remove(Key::Package(package.id)));
     }
     Ok(changes)
 }

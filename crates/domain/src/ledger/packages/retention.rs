@@ -8,7 +8,7 @@ use super::command::Command;
 use super::facet::Facet;
 use super::package::{Package, Retention};
 use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{Change, Key, Row, Rows};
+use crate::ledger::rows::{Key, Row, RowChange, Rows};
 use crate::ledger::ruling::{Refusal, Ruling};
 use crate::timestamp::UnixNanos;
 
@@ -55,7 +55,7 @@ fn judge_present(package: &Package, wanted: &Retention, now: UnixNanos) -> Rulin
     Ruling::Event(EventBody::Packages(Event::RetentionChanged { package: package.id, change: wanted.clone() }))
 }
 
-pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) -> Vec<Change> {
+pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) -> Vec<RowChange> {
     let mut changed = package.clone();
     let (mut unlisted, mut listed) = (Vec::new(), Vec::new());
     match change {
@@ -71,20 +71,20 @@ pub(super) fn fold(package: &Package, event: &event::Event, change: &Retention) 
             listed = Facet::of(package);
         }
     }
-    let unlisted = unlisted.into_iter().map(|facet| Change::Remove(Key::Listed(facet, package.created_by)));
-    let listed = listed.into_iter().map(|facet| Change::Add(Row::Listed(facet, package.created_by, package.id)));
+    let unlisted = unlisted.into_iter().map(|facet| RowChange::Remove(Key::Listed(facet, package.created_by)));
+    let listed = listed.into_iter().map(|facet| RowChange::Add(Row::Listed(facet, package.created_by, package.id)));
     unlisted.chain(listed).chain(replaced(package, changed, event)).collect()
 }
 
 /// Replaces a package's row with its next version, and updates the index of due times.
-pub(in crate::ledger) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<Change> {
+pub(in crate::ledger) fn replaced(before: &Package, after: Package, event: &event::Event) -> Vec<RowChange> {
     let after = Package { version: before.version.next(), changed_by: event.sequence, ..after };
     let (was_due, is_due) = (before.due_at(), after.due_at());
     let mut changes = Vec::with_capacity(3);
     if was_due != is_due {
-        changes.extend(was_due.map(|due| Change::Remove(Key::Due(due, before.id))));
-        changes.extend(is_due.map(|due| Change::Add(Row::Due(due, before.id))));
+        changes.extend(was_due.map(|due| RowChange::Remove(Key::Due(due, before.id))));
+        changes.extend(is_due.map(|due| RowChange::Add(Row::Due(due, before.id))));
     }
-    changes.push(Change::Put(Row::Package(after)));
+    changes.push(RowChange::Put(Row::Package(after)));
     changes
 }

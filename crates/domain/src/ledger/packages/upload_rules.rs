@@ -6,7 +6,7 @@ use super::dropping::DROPPED_AT_ONCE;
 use super::upload::{Upload, UploadCommand, UploadEvent};
 use super::{Event, blob_uses};
 use crate::ledger::event::{self, EventBody};
-use crate::ledger::rows::{self, Change, Key, Row, Rows};
+use crate::ledger::rows::{self, Key, Row, RowChange, Rows};
 use crate::ledger::ruling::{Refusal, Ruling, Times};
 use crate::timestamp::UnixNanos;
 
@@ -69,7 +69,7 @@ pub(super) fn fold<State: Rows>(
     state: &State,
     event: &event::Event,
     body: &UploadEvent,
-) -> Result<Vec<Change>, State::Error> {
+) -> Result<Vec<RowChange>, State::Error> {
     let upload = match body {
         UploadEvent::Begun { id, length, expires_at } => {
             let begun = Upload {
@@ -82,7 +82,7 @@ pub(super) fn fold<State: Rows>(
                 file: None,
                 changed_by: event.sequence,
             };
-            return Ok(vec![Change::Add(Row::UploadDue(begun.due_at(), *id)), Change::Add(Row::Upload(begun))]);
+            return Ok(vec![RowChange::Add(Row::UploadDue(begun.due_at(), *id)), RowChange::Add(Row::Upload(begun))]);
         }
         UploadEvent::Continued { upload, .. }
         | UploadEvent::Ended { upload, .. }
@@ -94,7 +94,7 @@ pub(super) fn fold<State: Rows>(
     match body {
         UploadEvent::Begun { .. } => {}
         UploadEvent::Continued { offset, blob, expires_at, .. } => {
-            changes.push(Change::Add(Row::Part(upload, *offset, *blob)));
+            changes.push(RowChange::Add(Row::Part(upload, *offset, *blob)));
             changes.extend(blob_uses::add_reference(state, blob)?);
             (after.offset, after.parts, after.expires_at) = (offset + blob.size, before.parts + 1, *expires_at);
         }
@@ -105,7 +105,7 @@ pub(super) fn fold<State: Rows>(
             let mut released = Vec::new();
             for offset in parts {
                 let Some(blob) = rows::part(state, upload, *offset)? else { continue };
-                changes.push(Change::Remove(Key::Part(upload, *offset)));
+                changes.push(RowChange::Remove(Key::Part(upload, *offset)));
                 released.push(blob.digest);
             }
             after.parts =
@@ -114,15 +114,15 @@ pub(super) fn fold<State: Rows>(
             changes.extend(blob_uses::remove_references(state, released.into_iter(), event.sequence)?);
         }
     }
-    changes.push(Change::Remove(Key::UploadDue(before.due_at(), upload)));
+    changes.push(RowChange::Remove(Key::UploadDue(before.due_at(), upload)));
     if matches!(body, UploadEvent::PartsDropped { .. })
         && after.parts == 0
         && after.expires_at <= event.origin.created_at
     {
-        changes.push(Change::Remove(Key::Upload(upload)));
+        changes.push(RowChange::Remove(Key::Upload(upload)));
     } else {
-        changes.push(Change::Put(Row::UploadDue(after.due_at(), upload)));
-        changes.push(Change::Put(Row::Upload(after)));
+        changes.push(RowChange::Put(Row::UploadDue(after.due_at(), upload)));
+        changes.push(RowChange::Put(Row::Upload(after)));
     }
     Ok(changes)
 }

@@ -8,9 +8,9 @@ use super::line;
 use super::projects::recording;
 use super::queue_state::QueueState;
 use super::row::{QueueKey, QueueRow};
-use crate::ledger::rows::{Change, Key, Row, Rows};
+use crate::ledger::rows::{Key, Row, RowChange, Rows};
 
-pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<Change>, State::Error> {
+pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Result<Vec<RowChange>, State::Error> {
     let state = QueueState { tenant, name: &event.name };
     let mut rows = match (&event.cause, &event.queue.line) {
         (Cause::LineUpdated(update), Some(line)) => line::changed_rows(&state, update, line.first)?,
@@ -46,8 +46,8 @@ pub(in crate::ledger) fn fold<State: Rows>(tenant: &State, event: &Event) -> Res
         }
     }
     let change = |(key, row)| match row {
-        Some(row) => Change::Put(Row::Validation(event.name.clone(), row)),
-        None => Change::Remove(Key::Validation(event.name.clone(), key)),
+        Some(row) => RowChange::Put(Row::Validation(event.name.clone(), row)),
+        None => RowChange::Remove(Key::Validation(event.name.clone(), key)),
     };
     Ok(rows.into_iter().map(change).collect())
 }

@@ -11,7 +11,7 @@ use plimsoll_domain::ledger::directives::{
 };
 use plimsoll_domain::ledger::packages::{ComparedPath, Facet, File, Package, PackageId, Sha256, UploadId};
 use plimsoll_domain::ledger::{
-    Answer, CommandId, Epoch, Epochs, PathUse, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed,
+    CommandId, Epoch, Epochs, PathUse, RetryAnswer, RevisionNumber, Row, Sequence, Stored, StreamHead, Text, Unnamed,
     UsedBlob, Version,
 };
 use plimsoll_domain::timestamp::UnixNanos;
@@ -286,7 +286,7 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
             history,
         }),
         RowV1::Answer { command, command_digest, by } => {
-            Row::Answer(CommandId::try_from(command)?, Answer { command_digest, by: Sequence::new(by) })
+            Row::Answer(CommandId::try_from(command)?, RetryAnswer { command_digest, by: Sequence::new(by) })
         }
         RowV1::Directive(directive) => Row::Directive(directive.try_into()?),
         RowV1::WrittenBy { event, directive } => {
