@@ -1,8 +1,8 @@
 //! Judges the commands of environments.
 
 use super::command::{Command, Target};
-use super::environment::{DeployedPackage, Deployment, Environment, EnvironmentName};
-use super::retained_packages::{retained, retained_by_time};
+use super::environment::{DeployedPackage, Deployment, Environment};
+use super::retained_packages::retained;
 use super::timeline::{Effect, Timeline};
 use super::timing::{ReportId, Source};
 use super::{Event, Reported};
@@ -20,9 +20,10 @@ pub(in crate::ledger) fn judge<State: Rows>(
     origin: &Origin,
 ) -> Result<Ruling, State::Error> {
     let (Command::Deploy { name, expected, .. } | Command::Delete { name, expected, .. }) = command;
-    let before = rows::environment(state, name)?;
+    let stored = rows::environment(state, name)?;
+    let before = stored.as_ref();
     let epochs = rows::epochs(state)?;
-    let version = before.as_ref().map(|before| before.current.version_in(&epochs));
+    let version = before.map(|before| before.current.version_in(&epochs));
     if let Some(refusal) = Refusal::of_precondition(expected, version) {
         return Ok(Ruling::Refused(refusal));
     }
@@ -42,18 +43,20 @@ pub(in crate::ledger) fn judge<State: Rows>(
     };
     let deployed_by = origin.actor.clone();
     let untimed = Deployment { sequence, package, subject, url, deployed_by, deployed_at: now, report: None };
-    let running = before.as_ref().map(|before| &before.current);
+    let running = before.map(|before| &before.current);
+    let is_timed = timeline.is_some();
+    let whole_timeline = || timeline.map_or_else(|| Timeline::of(state, name), Ok);
     let (report, at) = match (timing, running.filter(|running| running.is_same(&untimed))) {
         (Some(timing), _) => (timing.report, timing.at),
-        (None, Some(_)) if timeline.is_some() => (ReportId::of_content(Source::Job, origin.command_digest, now), now),
+        (None, Some(_)) if is_timed => (ReportId::of_content(Source::Job, origin.command_digest, now), now),
         (None, Some(same)) => return Ok(Ruling::AlreadyDone(same.sequence)),
-        (None, None) => return Ok(event(Event::Deployed(Box::new(replaced(name, before, untimed))))),
+        (None, None) => return Ok(event(Event::Deployed(replaced(state, whole_timeline()?, before, untimed)?))),
     };
     let outranking = running.filter(|running| report.source.is_forge() && !running.source().is_forge());
     if let Some(by) = rows::deployment_report(state, name, report)?.or(outranking.map(|running| running.sequence)) {
         return Ok(Ruling::AlreadyDone(by));
     }
-    let timeline = timeline.map_or_else(|| Timeline::of(state, name), Ok)?;
+    let timeline = whole_timeline()?;
     // The clock of the node that took the report may be ahead.
     let deployed_at = at.min(timeline.next_time(origin.created_at));
     Ok(match inserted(state, timeline, before, Deployment { deployed_at, report: Some(report), ..untimed })? {
@@ -68,21 +71,27 @@ const fn event(event: Event) -> Ruling {
     Ruling::Event(EventBody::Environments(event))
 }
 
-fn replaced(name: &EnvironmentName, before: Option<Environment>, current: Deployment) -> Environment {
-    let created_by = before.as_ref().map_or(current.sequence, |before| before.created_by);
-    let retained = retained(current.package.as_ref().map(|package| package.id), before.map(|before| before.retained));
-    Environment { name: name.clone(), created_by, current, retained }
+/// The environment after a report without a time, which replaces what ran.
+fn replaced<State: Rows>(
+    state: &State,
+    timeline: Timeline,
+    before: Option<&Environment>,
+    current: Deployment,
+) -> Result<Box<Environment>, State::Error> {
+    let created_by = before.map_or(current.sequence, |before| before.created_by);
+    let retained = retained(state, timeline.history().chain([&current]), before)?;
+    Ok(Box::new(Environment { name: timeline.name, created_by, current, retained }))
 }
 
 fn inserted<State: Rows>(
     state: &State,
     mut timeline: Timeline,
-    before: Option<Environment>,
+    before: Option<&Environment>,
     deployment: Deployment,
 ) -> Result<(Effect, Reported), State::Error> {
     let effect = timeline.insert(deployment.clone());
-    let created_by = before.as_ref().map_or(deployment.sequence, |before| before.created_by);
-    let retained = retained_by_time(state, &timeline, &before.map(|before| before.retained).unwrap_or_default())?;
+    let created_by = before.map_or(deployment.sequence, |before| before.created_by);
+    let retained = retained(state, timeline.history(), before)?;
     let current = timeline.history().next_back().cloned();
     let environment = current.map(|current| Environment { name: timeline.name.clone(), created_by, current, retained });
     Ok((effect, Reported { name: timeline.name, deployment, environment }))

@@ -1,25 +1,25 @@
 //! The packages that an environment keeps from expiring, so that it can be rolled back.
 
-use super::timeline::Timeline;
+use super::environment::{Deployment, Environment};
 use crate::ledger::packages::PackageId;
 use crate::ledger::rows::{self, Rows};
 
-/// How many packages are retained besides the one that runs.
+/// How many packages are retained besides the package that runs.
 const EARLIER_PACKAGES: usize = 2;
 
-/// A package counts once, so going back and forth between two does not release the third.
-pub(super) fn retained(running: Option<PackageId>, before: Option<Vec<PackageId>>) -> Vec<PackageId> {
-    let earlier = before.into_iter().flatten().filter(|package| Some(*package) != running);
-    running.into_iter().chain(earlier.take(EARLIER_PACKAGES)).collect()
-}
-
-/// The same after a report that may be late. A package that was released, and has expired since, is passed over.
-pub(super) fn retained_by_time<State: Rows>(
+/// The package that runs, and the latest two other packages that ran before it. `history` is oldest first, and ends with what runs.
+///
+/// A package counts once, so going back and forth between two packages does not release the third. A package that was released is
+/// retained again when it is among the latest, unless it has expired since. `before` supplies packages that are older than `history`.
+///
+/// The event carries the result, so nodes that fold it do not apply this rule, and need not agree on it.
+pub(super) fn retained<'a, State: Rows>(
     state: &State,
-    timeline: &Timeline,
-    before: &[PackageId],
+    history: impl DoubleEndedIterator<Item = &'a Deployment>,
+    before: Option<&Environment>,
 ) -> Result<Vec<PackageId>, State::Error> {
-    let mut newest_first = timeline.history().rev().map(|deployment| Some(deployment.package.as_ref()?.id));
+    let before = before.map_or(&[][..], |before| &before.retained);
+    let mut newest_first = history.rev().map(|deployment| Some(deployment.package.as_ref()?.id));
     let running = newest_first.next().flatten();
     let mut earlier = Vec::new();
     for id in newest_first.flatten().chain(before.iter().copied()).filter(|id| Some(*id) != running) {
@@ -30,5 +30,5 @@ pub(super) fn retained_by_time<State: Rows>(
             earlier.push(id);
         }
     }
-    Ok(retained(running, Some(earlier)))
+    Ok(running.into_iter().chain(earlier).collect())
 }

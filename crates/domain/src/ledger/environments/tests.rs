@@ -2,6 +2,8 @@
 
 mod timed;
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -75,6 +77,11 @@ impl Ledger {
         self.submit(Command::Delete { name: name(environment), expected: Expected::Unsaid, keeps_time: true })
     }
 
+    fn retained(&self, environment: &str) -> Vec<u64> {
+        let environment = rows::environment(&self.state, &name(environment)).unwrap().unwrap();
+        environment.retained.iter().map(|package| package.number()).collect()
+    }
+
     fn expire(&mut self, number: u64) -> Result<Sequence, Refusal> {
         let change = Retention::Expired { files_until: UnixNanos::new(200) };
         self.submit(packages::Command::ChangeRetention { package: PackageId::new(number), change })
@@ -116,38 +123,66 @@ fn a_package_that_runs_can_be_deleted_on_purpose() {
     ledger.delete("eu").unwrap();
 }
 
+#[test]
+fn a_released_package_is_retained_again_when_it_is_among_the_latest_unless_it_has_expired() {
+    for has_timeline in [false, true] {
+        for (has_expired, expected) in [(false, &[3, 2, 1][..]), (true, &[3, 2])] {
+            let mut ledger = Ledger::new();
+            if has_timeline {
+                ledger.deploy("eu", 5).unwrap();
+                ledger.delete("eu").unwrap();
+            }
+            for package in [1, 2, 3, 0] {
+                ledger.deploy("eu", package).unwrap();
+            }
+            assert_eq!(ledger.retained("eu"), [3, 2]);
+            if has_expired {
+                ledger.expire(1).unwrap();
+            }
+            ledger.deploy("eu", 3).unwrap();
+            assert_eq!(ledger.retained("eu"), expected, "with a timeline: {has_timeline}");
+        }
+    }
+}
+
+#[test]
+fn packages_stay_retained_after_more_deployments_of_commits_than_a_timeline_holds() {
+    let mut ledger = Ledger::new();
+    ledger.deploy("eu", 1).unwrap();
+    ledger.deploy("eu", 2).unwrap();
+    for number in 0..60 {
+        let target = Target::Commit(Subject::parse(format!("4f1c2e9{number}")).unwrap());
+        let expected = Expected::Unsaid;
+        ledger.submit(Command::Deploy { name: name("eu"), target, url: None, expected, timing: None }).unwrap();
+    }
+    ledger.deploy("eu", 3).unwrap();
+    assert_eq!(ledger.retained("eu"), [3, 2, 1]);
+}
+
 proptest! {
     #[test]
     fn the_package_that_runs_and_the_two_before_it_do_not_expire(
         steps in prop::collection::vec((0..2_usize, prop::option::weighted(0.9, 0..=5_u64)), 0..20),
     ) {
         let (mut ledger, mut histories) = (Ledger::new(), [Vec::new(), Vec::new()]);
-        let mut has_timeline = [false; 2];
         for (environment, package) in steps {
             let to = ["eu", "us"][environment];
             if let Some(package) = package {
                 ledger.deploy(to, package).unwrap();
                 histories[environment].insert(0, package);
             } else {
-                has_timeline[environment] |= ledger.delete(to).is_ok();
+                prop_assert_eq!(ledger.delete(to).is_ok(), !histories[environment].is_empty());
                 histories[environment].clear();
             }
         }
         for number in 1..=5 {
-            // No more than two other packages have run since, not counting one that runs now.
-            let is_retained = |takes_back: bool| histories.iter().zip(has_timeline).any(|(history, has_timeline)| {
+            // Fewer than two other packages have run since, not counting a package that runs now.
+            let is_retained = histories.iter().any(|history| {
                 let Some(age) = history.iter().position(|package| *package == number) else { return false };
-                let kept_at = |moment: usize| {
-                    let mut later: Vec<_> = history[moment..age].iter().filter(|package| **package != 0).collect();
-                    later.sort_unstable();
-                    later.dedup();
-                    later.len() < 2 + usize::from(history[moment] != 0)
-                };
-                if has_timeline && takes_back { kept_at(0) } else { (0..age).all(kept_at) }
+                let later: BTreeSet<_> = history[..age].iter().filter(|package| ![0, history[0]].contains(package)).collect();
+                later.len() < 2
             });
-            // With a timeline, a repeat takes back a package that was released, if it is one of the latest again.
-            let allowed = [false, true].map(|takes_back| is_retained(takes_back).then_some(Refusal::NotDue));
-            prop_assert!(allowed.contains(&ledger.expire(number).err()), "{}", number);
+            prop_assert_eq!(ledger.expire(number).err(), is_retained.then_some(Refusal::NotDue), "{}", number);
         }
     }
 }

@@ -122,7 +122,7 @@ proptest! {
         expected.sort_by_key(|(_, at)| *at);
         expected.dedup_by_key(|(package, _)| *package);
         prop_assert_eq!((ledger.running(), ledger.history()), (expected.last().copied(), expected.clone()));
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let newest = expected.iter().rev().map(|(package, _)| PackageId::new(*package)).filter(|id| seen.insert(*id));
         prop_assert_eq!(ledger.environment().unwrap().retained, newest.take(3).collect::<Vec<_>>());
     }
