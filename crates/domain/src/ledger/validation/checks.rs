@@ -10,7 +10,7 @@ pub const CHECKS_MAX: usize = 64;
 /// The result of a finished run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckResult {
-    /// The workflow, status or pipeline. Empty if a job reports the whole verdict.
+    /// The workflow, status or pipeline, or else the empty name of [`CheckResult::whole_verdict`].
     pub check: Label,
     pub colour: Colour,
     /// When the run has ended, by the sender's clock.
@@ -30,6 +30,11 @@ pub struct Checks {
 }
 
 impl CheckResult {
+    /// A job's verdict on a whole commit. It is stored as the result of a check with the empty name.
+    pub fn whole_verdict(colour: Colour, at: UnixNanos, id: u64, link: Option<Label>) -> Self {
+        Self { check: Label::default(), colour, at, id, link }
+    }
+
     pub fn is_whole_verdict(&self) -> bool {
         self.check.as_str().is_empty()
     }

@@ -71,7 +71,7 @@ pub(super) async fn post_report(
     // Of two red reports with one time, the second counts if it brings results.
     let tied = known.iter().find(|known| known.is_whole_verdict() && known.at == at);
     let id = tied.filter(|_| colour == Colour::Red && report.results.is_some()).map_or(0, |tied| tied.id + 1);
-    let result = CheckResult { check: Label::default(), colour, at, id, link };
+    let result = CheckResult::whole_verdict(colour, at, id, link);
     let mut warning = None;
     // The results come first, so that no reader sees the verdict without them.
     if let Some(file) = &report.results {
