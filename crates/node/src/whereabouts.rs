@@ -69,7 +69,7 @@ async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whe
     }
 }
 
-/// `None` if there is no step.
+/// The answer for one match; `None` if it has no step.
 async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts>, LookupError> {
     let mut answer = AnswerBuilder::default();
     let change = match found {

@@ -1,6 +1,6 @@
 //! The finalised packages of a tenant whose subjects end in a commit or a tag, and the producers of all finalised packages.
 //!
-//! The first request reads them from the ledger's state. Later ones read only the events since.
+//! The first request reads them from the ledger's state. Later requests read only the events since.
 
 use plimsoll_domain::history::has_version;
 use plimsoll_domain::whereabouts::{CommitRef, TagRef};

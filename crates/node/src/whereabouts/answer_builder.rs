@@ -8,17 +8,17 @@ use plimsoll_wire::http::v1::{
 
 use crate::repositories::followed::{Followed, Status};
 
-/// Something that a change waits for. The first in this order is named.
+/// Something that a change waits for. The answer names the first need in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Need {
     PullRequest,
     Merge,
     Validation,
-    /// That of the project of an environment.
+    /// The validation of the project that an environment is configured with.
     ProjectValidation,
     Package,
     Environment,
-    /// It is green in one queue, so a red release branch does not hide why it is not deployed.
+    /// The change is green in another queue, so a red release branch does not hide why it is not deployed.
     AnotherValidation,
     /// An environment that runs another branch, such as a preview.
     AnotherEnvironment,
@@ -51,7 +51,7 @@ impl AnswerBuilder {
         self.steps.is_empty()
     }
 
-    /// `name` is that of a queue or an environment.
+    /// `name` is the queue or the environment that the change waits for.
     pub(super) fn wait_for(&mut self, need: Need, name: Option<&str>, reason: &str) {
         let (kind, what) = match need {
             Need::PullRequest => (WaitKind::PullRequest, "a pull request"),
@@ -67,7 +67,7 @@ impl AnswerBuilder {
         self.needs.push((need, WaitingFor { kind: kind.to_string(), name, message, reason: Some(reason.to_owned()) }));
     }
 
-    /// `None` if there is no step.
+    /// The answer; `None` if it has no step.
     pub(super) fn finish(self, of: String, url: Option<PullRequestUrl>) -> Option<Whereabouts> {
         let Self { title, stale_history, steps, mut needs } = self;
         let has = |kind, state| steps.iter().any(|step| step.kind() == kind && step.state() == state);
@@ -77,7 +77,7 @@ impl AnswerBuilder {
             runs && steps.iter().all(|step| step.kind() != StepKind::Running || step.state() == StepState::Running);
         let has_only_projects = has(StepKind::Running, StepState::Behind)
             && steps.iter().all(|step| step.kind() != StepKind::Running || step.project.is_some());
-        // A step that later ones have overtaken is not waited for.
+        // A step that later steps have overtaken is not waited for.
         needs.retain(|(need, _)| match need {
             Need::Validation | Need::AnotherValidation => !is_out && !has_only_projects,
             Need::Package => !runs,
@@ -90,7 +90,7 @@ impl AnswerBuilder {
     }
 }
 
-/// `None` while the repository can be read.
+/// Why the history of a repository may be out of date; `None` while it can be read.
 pub(super) fn stale(repository: &Followed) -> Option<StaleHistory> {
     let Status { state, error, fetched_at, age } = repository.status();
     (state != RepositoryState::Ready).then(|| StaleHistory {

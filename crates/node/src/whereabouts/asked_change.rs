@@ -19,7 +19,7 @@ pub(super) struct AskedChange {
     pub(super) record: Option<PullRequest>,
     /// The reported merge of that pull request.
     pub(super) merge: Option<MergeCommit>,
-    /// The commit that was asked for, by itself or by its package. Then that commit is followed, and not the whole pull request.
+    /// The commit that was asked for, by itself or by its package. Then only that commit is followed, and not the whole pull request.
     pub(super) asked_commit: Option<CommitRef>,
     /// The package that was asked for.
     pub(super) package: Option<Package>,
@@ -52,12 +52,10 @@ impl AskedChange {
                 Some(only(lookup.commits(&built, 2).await?).map_or(built.clone(), |id| built.completed(&id)))
             }
             Some(Source::Tag(TagRef { repository, tag })) => match lookup.named(&repository) {
-                Some(followed) => lookup
-                    .view(followed)
-                    .await?
-                    .history
-                    .tagged(&tag)
-                    .map(|id| CommitRef::new(followed.name.clone(), &id)),
+                Some(followed) => {
+                    let history = lookup.view(followed).await?.history;
+                    history.tagged(&tag).map(|id| CommitRef::new(followed.name.clone(), &id))
+                }
                 None => None,
             },
             None => None,
@@ -69,7 +67,7 @@ impl AskedChange {
         Ok(Self { package: Some(package.clone()), ..change })
     }
 
-    /// The commit that was asked for, or else the one that was reported.
+    /// The commit that was asked for, or else the merge commit that was reported.
     pub(super) fn commit(&self) -> Option<CommitRef> {
         let reported = || Some(CommitRef::new(self.repository().cloned(), &self.merge.as_ref()?.commit));
         self.asked_commit.clone().or_else(reported)
@@ -80,12 +78,12 @@ impl AskedChange {
         Some(&self.pull_request.as_ref()?.name.as_ref()?.repository)
     }
 
-    /// That repository, if it is followed.
+    /// The repository of its pull request, if it is followed.
     pub(super) fn followed<'a>(&self, lookup: &Lookup<'a>) -> Option<&'a Followed> {
         Some(lookup.named(self.repository()?)?)
     }
 
-    /// The innermost pull request that has brought a commit in: by a report, or else by a message.
+    /// The innermost pull request that has brought a commit in: according to a report, or else to a commit message.
     async fn that_merged(lookup: &Lookup<'_>, asked: &CommitRef, commit: &CommitId) -> Result<Self, LedgerError> {
         if let Some(reported) = reported_with(lookup, asked, commit)? {
             return Self::of_pull_request(lookup, reported);
@@ -100,6 +98,7 @@ impl AskedChange {
                 };
                 if let Some(id) = reported_with(lookup, asked, &history.id(merge))?.or_else(named) {
                     let change = Self::of_pull_request(lookup, id.clone())?;
+                    // At GitLab, `Log in (#7)` names an issue, and not the merge request !7.
                     let is_issue =
                         !id.is_at_gitlab() && change.pull_request.as_ref().is_some_and(PullRequestId::is_at_gitlab);
                     if !is_issue {
@@ -112,7 +111,7 @@ impl AskedChange {
     }
 }
 
-/// The number as a message would have it.
+/// The number of a pull request as a commit message would have it.
 pub(super) fn number_of(id: &PullRequestId) -> Option<Number> {
     let value = id.name.as_ref()?.number.try_into().ok()?;
     Some(Number { value, sign: if id.is_at_gitlab() { Sign::Bang } else { Sign::Bare } })

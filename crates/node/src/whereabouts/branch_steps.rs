@@ -14,7 +14,7 @@ use super::verdict::{Validation, validation};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 use crate::validation::verdicts::Verdicts;
 
-/// Of several branches that have a change, one with such a word in its name is shown.
+/// Of several branches that have a change, a branch with such a word in its name is shown.
 const WORDS_OF_RELEASE_BRANCHES: [&str; 5] = ["release", "stable", "maint", "develop", "lts"];
 
 /// A branch that has a change, or had it.
@@ -24,10 +24,10 @@ pub(super) struct ChangeOnBranch<'a> {
     queue: Option<&'a QueueHandle>,
     /// The head of the queue's line.
     ingested: Option<Vertex>,
-    /// The commits at which the change has come and gone, in turn. There is at least one.
+    /// The commits at which the change has come and gone, in turn. The list is never empty.
     turns: Vec<(Vertex, ChangeStatus)>,
     at_head: ChangeStatus,
-    /// `None` without a queue, while it is reverted, and until the queue has ingested it.
+    /// `None` without a queue, while the change is reverted, and until the queue has ingested the change.
     validation: Option<Validation>,
 }
 
@@ -52,7 +52,7 @@ pub(super) async fn add_steps<'a>(
     Ok(branches)
 }
 
-/// The validation of a change for a project: in a queue where it is green, or else in the first that has it.
+/// The validation of a change for a project: in a queue where it is green, or else in the first queue that has it.
 pub(super) async fn project_validation<'a>(
     branches: &'a [ChangeOnBranch<'_>],
     project: &ProjectName,
@@ -64,7 +64,7 @@ pub(super) async fn project_validation<'a>(
     Ok(all.into_iter().min_by_key(|(_, validation)| validation.state != StepState::Green))
 }
 
-/// The branches of the queues, and then the others that are shown.
+/// The branches of the queues, and then the other branches that are shown.
 async fn branches_of<'a>(located: &'a LocatedChange<'a>) -> Result<Vec<ChangeOnBranch<'a>>, LedgerError> {
     let LocatedChange { repository, history, heads, .. } = located;
     let is_current = repository.status().error.is_none();
@@ -92,7 +92,8 @@ async fn branches_of<'a>(located: &'a LocatedChange<'a>) -> Result<Vec<ChangeOnB
     Ok(branches)
 }
 
-/// The branch that a change was merged into, if the default branch lacks it. Branches that were forked from that one have longer names.
+/// The branch that a change was merged into, if the default branch lacks it. The shortest name wins, since a branch
+/// such as `release-1.2-hotfix` is usually forked from `release-1.2`.
 fn branch_with_original<'a>(LocatedChange { history, containment, .. }: &'a LocatedChange<'_>) -> Option<&'a str> {
     let has_it = |head: &Vertex| containment.at(*head).has_original;
     if history.default_branch().and_then(|name| history.branches().get(name)).is_some_and(has_it) {
@@ -106,16 +107,10 @@ fn branch_with_original<'a>(LocatedChange { history, containment, .. }: &'a Loca
 
 impl<'a> ChangeOnBranch<'a> {
     fn on(located: &'a LocatedChange<'a>, branch: &'a str, head: Vertex) -> Option<Self> {
-        let (turns, at_head) = (located.containment.turns(head), located.containment.at(head));
-        (!turns.is_empty()).then_some(Self {
-            located,
-            branch,
-            queue: None,
-            ingested: None,
-            turns,
-            at_head,
-            validation: None,
-        })
+        let turns = located.containment.turns(head);
+        let at_head = located.containment.at(head);
+        let found = Self { located, branch, queue: None, ingested: None, turns, at_head, validation: None };
+        (!found.turns.is_empty()).then_some(found)
     }
 
     async fn with_queue(mut self, queue: &'a QueueHandle, ingested: Option<Vertex>) -> Result<Self, LedgerError> {
@@ -135,7 +130,8 @@ impl<'a> ChangeOnBranch<'a> {
 
     /// Where the change has last entered the queue's line.
     fn position(&self, state: &LocalState<'_>) -> Result<Option<LinePosition>, LedgerError> {
-        let (history, (turn, status)) = (&self.located.history, self.turns[self.turns.len() - 1]);
+        let history = &self.located.history;
+        let (turn, status) = self.turns[self.turns.len() - 1];
         // After `git pull` and a push, the line still has commits that git now counts as merged.
         let kept = status.cause.map(|cause| state.position(&history.id(cause))).transpose()?.flatten();
         if let Some(position) = kept.or(state.location(&history.id(turn))?.map(|location| location.position)) {
@@ -155,10 +151,12 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
     for on_branch @ ChangeOnBranch { located, branch, turns, at_head, .. } in branches {
         let name = on_branch.name();
         for (place, &(commit, status)) in (1..).zip(turns) {
-            let (id, at) = (located.history.id(commit), located.history.committed_at(commit));
+            let id = located.history.id(commit);
+            let at = located.history.committed_at(commit);
             let state = if status.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
             let step = answer.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
-            (step.name, step.branch) = (Some(name.to_owned()), Some((*branch).to_owned()));
+            step.name = Some(name.to_owned());
+            step.branch = Some((*branch).to_owned());
             step.commit = Some(id.to_string());
             let is_last = place == turns.len();
             located.explain(step, ChangeStatus { doubt: at_head.doubt.filter(|_| is_last), ..status });
@@ -170,9 +168,8 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
 }
 
 fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
-    let is_green =
-        |on_branch: &ChangeOnBranch<'_>| on_branch.validation.as_ref().is_some_and(|one| one.state == StepState::Green);
-    let need = if branches.iter().any(is_green) { Need::AnotherValidation } else { Need::Validation };
+    let is_green = branches.iter().flat_map(|branch| &branch.validation).any(|found| found.state == StepState::Green);
+    let need = if is_green { Need::AnotherValidation } else { Need::Validation };
     for ChangeOnBranch { located, queue, at_head, validation, .. } in branches {
         let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
         let queue = &queue.settings.name;

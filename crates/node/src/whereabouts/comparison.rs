@@ -36,12 +36,12 @@ pub(crate) enum CompareError {
 }
 
 impl Comparer {
-    /// The commit that the subject of a deployment names, if it is one of this repository.
+    /// The commit that the subject of a deployment names, if this repository has it.
     pub(crate) fn commit_of(&self, repositories: &Repositories, subject: &Subject) -> Option<Vertex> {
         Source::of(subject.as_str())?.commit_in(repositories, &self.repository, &self.history)
     }
 
-    /// Those that arrive, and then those that leave, each oldest first.
+    /// The changes that arrive, and then the changes that leave, each oldest first.
     pub(crate) async fn between(
         &self,
         ledger: &Ledger,
@@ -57,7 +57,8 @@ impl Comparer {
         ledger: &Ledger,
         question: impl FnOnce(&Changes<'_, LedgerMerges<'_>>) -> Answer + Send + 'static,
     ) -> Result<Answer, LedgerError> {
-        let (Self { repository, history }, ledger) = (self.clone(), ledger.clone());
+        let Self { repository, history } = self.clone();
+        let ledger = ledger.clone();
         let compare = move || with_changes(&ledger, &repository, &history, question);
         if self.history.commit_count() < INLINE_COMMITS_MAX {
             return compare();

@@ -21,15 +21,16 @@ use super::verdict::Validation;
 use crate::environments::order::short_name;
 use crate::packages::package_index::Source;
 
-/// The most packages that are shown: of each name the first that contains the change.
+/// The most packages that are shown: of each name, the first package that contains the change.
 const PACKAGES_MAX: usize = 100;
 
-/// How many deployments of an environment are read to find the first one with the change. This is most of the time of an answer.
+/// How many deployments of an environment are read to find the first deployment with the change. This is most of the time of an answer.
 const DEPLOYMENTS_MAX: usize = 30;
 
 /// What is known of the commit of a build.
 #[derive(Clone, Copy)]
 enum Built<'a, 'b> {
+    /// The commit is in the history of a repository that has the change.
     Known(&'b LocatedChange<'a>, Vertex, ChangeStatus),
     /// It is the very commit or package that was asked for, and in no history.
     Same,
@@ -37,7 +38,7 @@ enum Built<'a, 'b> {
     Unknown(&'b LocatedChange<'a>),
 }
 
-/// A change with the repositories that have it.
+/// Compares packages and deployments with a change, in the repositories that have it.
 struct DeploymentSteps<'a, 'b> {
     lookup: &'b Lookup<'a>,
     commit: Option<CommitRef>,
@@ -164,9 +165,7 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         let Environment { name, current, .. } = environment;
         let commit = CommitRef::at_end_of(current.subject.as_str());
         let (tag, behind) = match built {
-            Built::Known(located, at, status) => {
-                (located.history.release_name(at), commits_behind(located, at, status))
-            }
+            Built::Known(located, at, _) => (located.history.release_name(at), commits_behind(located, at)),
             Built::Same | Built::Unknown(_) => (None, None),
         };
         let runs = tag.or(commit.as_ref().map(CommitRef::short)).unwrap_or(current.subject.as_str());
@@ -195,20 +194,21 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         let since = if reason.is_none() { self.running_since(environment)? } else { None };
         let message = reason.as_deref().or(tag).map_or_else(|| name.to_string(), |detail| format!("{name}: {detail}"));
         let step = answer.add(StepKind::Running, state, since, message);
-        (step.name, step.url) = (Some(name.to_string()), current.url.clone().map(String::from));
-        (step.reason, step.tag, step.commits_behind) = (reason, tag.map(str::to_owned), behind);
+        step.name = Some(name.to_string());
+        step.url = current.url.clone().map(String::from);
+        step.reason = reason;
+        step.tag = tag.map(str::to_owned);
+        step.commits_behind = behind;
         step.commit = commit.map(|commit| commit.digits().to_owned());
         step.project = gate.map(|gate| gate.project.to_string());
         step.project_state = gate.map(|gate| gate.validation.state.to_string());
         step.short_name = short_name(environment).map(String::from);
-        let package =
-            current.package.as_ref().map(|package| (package.id.to_string(), package.manifest_digest.to_string()));
-        (step.package_id, step.manifest_digest) = package.unzip();
+        step.package_id = current.package.as_ref().map(|package| package.id.to_string());
+        step.manifest_digest = current.package.as_ref().map(|package| package.manifest_digest.to_string());
         match built {
-            Built::Known(located, _, status) if state == StepState::Reverted => {
-                step.evidence = located.evidence(status)
-            }
-            Built::Known(located, _, status) => located.explain(step, status),
+            Built::Known(located, _, status) if state != StepState::Reverted => located.explain(step, status),
+            // The message names the revert already.
+            Built::Known(located, _, status) => step.evidence = located.evidence(status),
             Built::Same | Built::Unknown(_) => {}
         }
         Ok(())
@@ -232,14 +232,11 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
     }
 }
 
-/// How far a commit is before the first one with the change, on the first-parent line of a queue or of the default branch, or on that of the
+/// How far a commit is before the first commit with the change, on the first-parent line of a queue, of the default branch, or else of the
 /// change itself.
-fn commits_behind(
-    LocatedChange { history, heads, containment, .. }: &LocatedChange<'_>,
-    commit: Vertex,
-    status: ChangeStatus,
-) -> Option<u64> {
-    if status.presence != Presence::Absent {
+fn commits_behind(located: &LocatedChange<'_>, commit: Vertex) -> Option<u64> {
+    let LocatedChange { history, heads, containment, .. } = located;
+    if containment.at(commit).presence != Presence::Absent {
         return None;
     }
     let of_queues = heads.iter().flatten().filter_map(|head| history.find(head.as_str()));

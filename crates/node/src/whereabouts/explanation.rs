@@ -3,7 +3,7 @@
 use plimsoll_domain::history::{ChangeStatus, Doubt, History, Presence, Vertex};
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
 
-/// `origin` is the commit of the change. `None` if that itself is the cause.
+/// The copy or revert that decides a status; `None` if `origin`, the commit of the change, does so itself.
 pub(crate) fn evidence(history: &History, origin: Vertex, status: ChangeStatus) -> Option<Evidence> {
     let cause = status.cause.filter(|cause| history.with_merges(*cause).all(|one| one != origin))?;
     let (kind, words) = match (status.presence, status.has_original) {
@@ -41,7 +41,7 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
     })
 }
 
-/// A merge further out would be that of a whole release.
+/// The pull request of a commit or of its merge. A merge further out would be the merge of a whole release.
 fn pull_request(history: &History, commit: Vertex) -> Option<String> {
     history.with_merges(commit).take(2).find_map(|one| history.merged_with(one)).map(|number| number.to_string())
 }

@@ -18,17 +18,17 @@ use crate::repositories::followed::{Followed, View};
 /// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
 const REPORT_LEAD: Duration = Duration::from_secs(5);
 
-/// A change in one repository.
+/// A change in one repository, with the commits there that contain it.
 pub(super) struct LocatedChange<'a> {
     pub(super) repository: &'a Arc<Followed>,
     pub(super) history: Arc<History>,
-    /// Those of the repository's queues.
+    /// The ingested head of each of the repository's queues.
     pub(super) heads: Vec<Option<CommitId>>,
     pub(super) containment: Containment,
 }
 
 impl<'a> LocatedChange<'a> {
-    /// One for each repository that has the change. Forks share their commits.
+    /// The change in each repository that has it. There can be several, as forks share their commits.
     pub(super) async fn all_of(lookup: &Lookup<'a>, change: &AskedChange) -> Result<Vec<Self>, LedgerError> {
         let own = change.repository().and_then(|name| lookup.named(name));
         let repositories = match (&change.asked_commit, own, &change.merge) {
@@ -57,7 +57,7 @@ impl<'a> LocatedChange<'a> {
         Ok(locations)
     }
 
-    /// Gives a step the evidence and the doubt of a finding, in its fields and in its message.
+    /// Gives a step the evidence and the doubt of a status, in its fields and in its message.
     pub(super) fn explain(&self, step: &mut WhereStep, status: ChangeStatus) {
         step.evidence = self.evidence(status);
         let is_named_already = |evidence: &Evidence| {
@@ -79,20 +79,20 @@ impl<'a> LocatedChange<'a> {
         }
     }
 
-    /// `None` if the change itself is the cause.
+    /// The copy or revert that decides a status; `None` if the change itself does.
     pub(super) fn evidence(&self, status: ChangeStatus) -> Option<Evidence> {
         evidence(&self.history, self.containment.origin, status)
     }
 }
 
-/// Asks for a fetch because of a reported commit, unless the last one was after the report: then git does not have it.
+/// Asks for a fetch because of a reported commit, unless the last fetch was after the report: then git does not have the commit.
 pub(super) fn miss_if_newer<'a>(lookup: &Lookup<'a>, repository: &'a Arc<Followed>, reported_at: UnixNanos) {
     if repository.status().fetched_at.is_none_or(|fetched_at| fetched_at.since(reported_at) < REPORT_LEAD) {
         lookup.miss([repository]);
     }
 }
 
-/// A reported merge commit goes before the numbers in messages. Those count only in the pull request's own repository.
+/// A reported merge commit goes before the numbers in messages. Those numbers count only in the pull request's own repository.
 fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Containment> {
     if let Some(asked) = &change.asked_commit {
         return Some(history.follow_commit(history.find(asked.digits())?));
@@ -101,7 +101,7 @@ fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Conta
     let Some(number) = change.pull_request.as_ref().and_then(number_of).filter(|_| is_own) else {
         return Some(history.follow_commit(reported?));
     };
-    // A commit from before the forge last saw the pull request open is of another one, as in a fork.
+    // A commit from before the forge last saw the pull request open belongs to another pull request with that number, as in a fork.
     let open_at =
         change.record.as_ref().filter(|record| record.state == PullRequestState::Open).and_then(|open| open.updated_at);
     let by_message =

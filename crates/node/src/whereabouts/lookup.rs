@@ -69,8 +69,17 @@ impl<'a> Lookup<'a> {
         indexes: &'a Indexes,
         environments: Environments<'a>,
     ) -> Self {
-        let (deadline, lacking) = (Instant::now() + WAIT_MAX, Mutex::default());
-        Self { tenant, consensus, projections, repositories, indexes, environments, deadline, lacking }
+        let deadline = Instant::now() + WAIT_MAX;
+        Self {
+            tenant,
+            consensus,
+            projections,
+            repositories,
+            indexes,
+            environments,
+            deadline,
+            lacking: Mutex::default(),
+        }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -85,7 +94,7 @@ impl<'a> Lookup<'a> {
         self.repositories.named(self.tenant, name)
     }
 
-    /// The repositories that a commit can be of.
+    /// The repositories that may have a commit.
     pub(super) fn that_may_have(&self, commit: &CommitRef) -> Vec<&'a Arc<Followed>> {
         match commit.named().and_then(|name| self.named(name)) {
             Some(named) => vec![named],
@@ -133,13 +142,13 @@ impl<'a> Lookup<'a> {
         join_all(lacking.iter().map(|repository| repository.fetch_missing(self.deadline))).await.contains(&true)
     }
 
-    /// Whether a directive has named this URL, or it was reported.
+    /// Whether a directive has named this URL, or a report has.
     pub(super) fn knows(&self, url: &PullRequestUrl) -> Result<bool, LedgerError> {
         let (ledger, tenant) = (self.ledger(), self.tenant);
         Ok(ledger.pull_request(tenant, url)?.is_some() || ledger.merge_commit(tenant, url)?.is_some())
     }
 
-    /// The known URLs with a name: one for each forge that has such a pull request.
+    /// The known URLs of a pull request: a URL for each forge that has a pull request of this name.
     pub(super) fn urls_of(&self, name: &PullRequestName) -> Result<Vec<PullRequestUrl>, LedgerError> {
         let mut urls = Vec::new();
         for url in self.ledger().forges(self.tenant)?.iter().flat_map(|forge| name.urls_at(forge)) {
@@ -177,7 +186,7 @@ impl<'a> Lookup<'a> {
     }
 }
 
-/// The pull request of a ref; `None` if that is pending, or an issue.
+/// The pull request of a ref; `None` if the ref is pending, or names an issue.
 pub(super) fn pull_request_of(produced: &ProducedRef) -> Option<PullRequestId> {
     let resolution = produced.resolution.as_ref()?;
     if matches!(resolution.url.trim_end_matches('/').rsplit('/').nth(1), Some("issues" | "work_items")) {

@@ -1,4 +1,4 @@
-//! When the changes between two commits were merged. That is cached, so a scrape compares only what has moved since the last one.
+//! When the changes between two commits were merged. The times are cached, so a scrape compares only what has moved since the last scrape.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -18,10 +18,10 @@ use super::sides::{Side, Sides};
 use crate::http::app::App;
 use crate::metrics::text_format::{escaped, gauge};
 
-/// The most environments of a tenant that get series. Clients choose the names, and may make one for each pull request.
+/// The most environments of a tenant that get series. Clients choose the names, and may make an environment for each pull request.
 const ENVIRONMENTS_MAX: usize = 200;
 
-/// A scrape that times out would lose all metrics. What is left out follows in the next ones, as comparisons are cached.
+/// A scrape that times out would lose all metrics. Environments that are left out follow in later scrapes, as comparisons are cached.
 const MEASURING_MAX: Duration = Duration::from_secs(2);
 
 struct Measured {

@@ -21,12 +21,8 @@ pub(super) async fn add_steps(
         if answer.title.is_none() {
             answer.title = ledger.directive(tenant, &directive)?.and_then(|known| known.title).map(String::from);
         }
-        let step = answer.add(
-            StepKind::AskedFor,
-            StepState::Frozen,
-            Some(revision.frozen_at),
-            format!("{directive}, revision {number}"),
-        );
+        let message = format!("{directive}, revision {number}");
+        let step = answer.add(StepKind::AskedFor, StepState::Frozen, Some(revision.frozen_at), message);
         step.name = Some(directive.into());
         step.revision = Some(number.number());
     }
@@ -45,7 +41,7 @@ pub(super) fn add_draft(directive: &Directive, answer: &mut AnswerBuilder) {
     answer.wait_for(Need::PullRequest, None, "the directive has no pull request yet");
 }
 
-/// Not every artifact leads to a pull request, so it waits for one only while a ref is pending.
+/// Not every artifact leads to a pull request, so the answer waits for a pull request only while a ref is pending.
 pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whole, answer: &mut AnswerBuilder) {
     add_artifact(id, artifact, answer);
     if let Some(pending) = artifact.refs.iter().find(|produced| produced.resolution.is_none()) {

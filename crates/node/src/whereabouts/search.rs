@@ -19,7 +19,7 @@ use super::lookup::{Lookup, LookupError, pull_request_of};
 /// The most matches that are listed.
 pub(super) const MATCHES_MAX: usize = 100;
 
-/// A thing that a text names. A directive or an artifact that has pull requests stands for those.
+/// A thing that a text names. A directive or an artifact that has pull requests stands for those pull requests.
 #[derive(Debug)]
 pub(super) enum Match {
     PullRequest(PullRequestId),
@@ -139,7 +139,7 @@ impl Matches {
         Ok(())
     }
 
-    /// A tag stands for its commit. Any text could be a tag, so only one that looks like it leads to a fetch.
+    /// A tag stands for its commit. Any text could be a tag, so only a text that looks like a tag leads to a fetch.
     async fn add_tags(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
         let named = TagRef::parse(text).and_then(|TagRef { repository, tag }| Some((lookup.named(&repository)?, tag)));
         let (repositories, tag) = match &named {
@@ -179,7 +179,7 @@ impl Matches {
         Ok(())
     }
 
-    /// By id, by digest, or by name.
+    /// Finds packages by id, by digest, or by name.
     fn add_packages(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
         let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
         let id = match text.to_ascii_lowercase().parse::<Digest>() {

@@ -16,7 +16,7 @@ use super::comparison::Comparer;
 use crate::environments::view::Environments;
 use crate::repositories::all::Repositories;
 
-/// In the order in which a name is tried.
+/// The kinds of sides, in the order in which a name is tried.
 const KINDS: [SideKind; 5] =
     [SideKind::Environment, SideKind::Green, SideKind::Tag, SideKind::Branch, SideKind::Commit];
 
@@ -85,7 +85,7 @@ impl Sides<'_> {
     pub(crate) async fn upstream_of(&self, side: &Side, all: &[Side]) -> Result<Option<Side>, LedgerError> {
         if let Some(place) = all.iter().position(|one| (one.kind, &one.name) == (side.kind, &side.name)) {
             for name in self.environments.configured_before(&side.name)? {
-                // Nothing else may stand in for it if it runs something unknown.
+                // Nothing else may stand in for a configured predecessor that runs something unknown.
                 if let Some(before) = self.environments.get(&name)?
                     && !self.environments.is_hidden(&before)?
                 {
@@ -107,7 +107,7 @@ impl Sides<'_> {
         Ok(default.map(|(name, commit)| Side { kind: SideKind::Branch, name: name.clone(), commit: *commit }))
     }
 
-    /// That of this very name, and then the one that the repository has under this name at its forge.
+    /// The environment of this very name, and then the environment that the repository has under this name at its forge.
     pub(crate) fn environments_named(&self, name: &str) -> Result<Vec<Environment>, LedgerError> {
         let at_forge = EnvironmentPrefix(self.comparer.repository.name.as_ref()).full_name(name);
         let names = EnvironmentName::parse(name).into_iter().chain(at_forge);
@@ -121,7 +121,7 @@ impl Sides<'_> {
         Ok(found)
     }
 
-    /// The known commits among the latest deployments of an environment, from its current one backwards.
+    /// The known commits among the latest deployments of an environment, from its current deployment backwards.
     pub(crate) fn deployed_commits(
         &self,
         environment: &Environment,
@@ -145,7 +145,7 @@ impl Sides<'_> {
         Ok(environment.and_then(|environment| self.environments.project_of(&environment)))
     }
 
-    /// Last green of a queue: by default of the only one, or of that of the default branch.
+    /// Last green of a queue: by default of the only queue, or else of the queue of the default branch.
     async fn green(&self, name: Option<&str>, project: Option<&ProjectName>) -> Result<Option<Vertex>, LedgerError> {
         let Comparer { repository, history } = self.comparer;
         let queue = repository.queues.iter().find(|queue| match name {

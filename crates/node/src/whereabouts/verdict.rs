@@ -18,21 +18,16 @@ pub(super) struct Validation {
     pub(super) warning: Option<String>,
 }
 
-/// Of the commits from a position on: the earliest green one, else the newest red one, else the next that will get a verdict, else the head.
+/// Of the commits from a position on: the earliest green commit, else the newest red commit, else the next commit that will get a verdict, else the head.
 pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<Option<Validation>, LedgerError> {
     let state = verdicts.state;
     let warning = verdicts.warning();
     if let Some(green) = verdicts.first_green(from)? {
         let since = Some(decided_at(state, &green)?);
         let request = Some(green.verdict.request);
-        return Ok(Some(Validation {
-            state: StepState::Green,
-            since,
-            commit: green.commit,
-            request,
-            explanation: String::new(),
-            warning,
-        }));
+        let explanation = String::new();
+        let commit = green.commit;
+        return Ok(Some(Validation { state: StepState::Green, since, commit, request, explanation, warning }));
     }
     let queue = verdicts.queue()?;
     let red = queue.last_validated.clone().filter(|last| last.position >= from);

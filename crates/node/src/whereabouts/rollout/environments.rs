@@ -57,7 +57,7 @@ pub(crate) async fn list_rollout_environments(
     };
     let mut list = RolloutEnvironmentList::default();
     let deadline = Instant::now() + WAIT_MAX;
-    // Forks share commits, so those that were asked for claim their environments first.
+    // Forks share commits, so the repositories that were asked for claim their environments first.
     let is_chosen = |repository| chosen.iter().any(|one| Arc::ptr_eq(one, repository));
     let others: Vec<_> = app.repositories.of(&reading.tenant).iter().filter(|one| !is_chosen(one)).collect();
     for repository in chosen.iter().chain(others) {
