@@ -2,7 +2,7 @@
 
 use self::Form::{
     BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
-    RevertLine, RevertWord, RevertedId, Rule, Trailer, Wrapper,
+    RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
 };
 use super::clue::Sign::{self, Bang, Hash};
 
@@ -38,15 +38,13 @@ pub(super) enum Form {
     DoubtBefore(&'static str),
     /// Begins like a word for a revert, and is none.
     OtherWord(&'static str),
-    /// Only an example of how the other rows work together.
-    Rule,
 }
 
 pub(super) fn forms() -> impl Iterator<Item = Form> {
-    FORMS.iter().map(|(form, ..)| *form).take_while(|form| !matches!(form, Rule))
+    FORMS.iter().map(|(form, ..)| *form)
 }
 
-/// A form, an example, and what that reads as in `acme/web`. Rules come last.
+/// A form, an example, and the clues that the example gives in `acme/web`.
 #[rustfmt::skip]
 static FORMS: &[(Form, &str, &str)] = &[
     (Wrapper("Merge pull request {number} in {} from {branch}"), "Merge pull request #7 in A/web from x to main", "Merges #7"),
@@ -113,31 +111,6 @@ static FORMS: &[(Form, &str, &str)] = &[
     (DoubtBefore("before"), "Test before reverting \"A\"", "MayRevert 'A'"),
     (DoubtBefore("after"), "Fix after reverting \"A\"", "MayRevert 'A'"),
     (DoubtBefore("for"), "Prepare for revert of #7", "MayRevert #7, MayRevert 'of #7'"),
-    (Rule, "Fix #7, follow (#7) up (#7a)", ""),
-    (Rule, "Revert \"Merge pull request #7 from a/b\"", "Reverts1 'Merge pull request #7 from a/b', Reverts2 #7"),
-    (Rule, "Revert \"Revert \"A\"\" (#11)", "Merges #11, Reverts1 'Revert \"A\"'"),
-    (Rule, "Revert \"Partial backport #7\"", "Reverts1 'Partial backport #7', Mentions #7"),
-    (Rule, "revert: a: b (#7) (#9)", "Merges #9, Follows #7, Reverts4 'a: b (#7)', Reverts5 'a: b'"),
-    (Rule, "revert: a: b (#9)", "Merges #9, Reverts4 'a: b (#9)', Reverts5 'a: b'"),
-    (Rule, "Revert #7 and PR 8", "Reverts3 #7, Reverts3 8, Reverts4 '#7 and PR 8'"),
-    (Rule, "Merge branch 'revert-12345678' into 'main'", "Reverts3 12345678c, Reverts3 12345678"),
-    (Rule, "Merge branch 'revert-16-11-x' into 'main'", ""),
-    (Rule, "Merge pull request #9 from a/revert-8-backport-7", "Merges #9, Reverts3 8"),
-    (Rule, "Merge branch 'cherry-pick-4f1c2e9a-2' into '1.2'", "Copies 4f1c2e9a"),
-    (Rule, "Merge branch 'backport-18-11' into 'main'\n\nBackport 3 fixes, cherry-pick-3.1", ""),
-    (Rule, "A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
-    (Rule, "A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
-    (Rule, "A\n\n> Revert #7\n<li>Revert #8</li>", ""),
-    (Rule, "Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts1 'A'"),
-    (Rule, "Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts3 8"),
-    (Rule, "Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts1 'A'"),
-    (Rule, "A\n\nWe cannot backport #17", ""),
-    (Rule, "Add a test before we reland #57 (#59)", "Merges #59"),
-    (Rule, "Soon we reland \"A\"", ""),
-    (Rule, "[1.2] fix(ui): Reland \"A\"", "Reapplies1 'A'"),
-    (Rule, "revert: add partial indexes\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reverts4 'add partial indexes'"),
-    (Rule, "revert(ui, partial): A", "MayRevert 'A'"),
-    (Rule, "Revert (partially) \"A\"", "MayRevert 'A', MayRevert '(partially) \"A\"'"),
 ];
 
 #[cfg(test)]
@@ -146,6 +119,40 @@ mod tests {
     use super::super::message::{read, title_keys};
     use super::*;
     use crate::whereabouts::RepositoryName;
+
+    /// Messages that show how the forms work together, and what they read as.
+    #[rustfmt::skip]
+    static COMBINATIONS: &[(&str, &str)] = &[
+        ("Fix #7, follow (#7) up (#7a)", ""),
+        ("Revert \"Merge pull request #7 from a/b\"", "Reverts1 'Merge pull request #7 from a/b', Reverts2 #7"),
+        ("Revert \"Revert \"A\"\" (#11)", "Merges #11, Reverts1 'Revert \"A\"'"),
+        ("Revert \"Partial backport #7\"", "Reverts1 'Partial backport #7', Mentions #7"),
+        ("revert: a: b (#7) (#9)", "Merges #9, Follows #7, Reverts4 'a: b (#7)', Reverts5 'a: b'"),
+        ("revert: a: b (#9)", "Merges #9, Reverts4 'a: b (#9)', Reverts5 'a: b'"),
+        ("Revert #7 and PR 8", "Reverts3 #7, Reverts3 8, Reverts4 '#7 and PR 8'"),
+        ("Merge branch 'revert-12345678' into 'main'", "Reverts3 12345678c, Reverts3 12345678"),
+        ("Merge branch 'revert-16-11-x' into 'main'", ""),
+        ("Merge pull request #9 from a/revert-8-backport-7", "Merges #9, Reverts3 8"),
+        ("Merge branch 'cherry-pick-4f1c2e9a-2' into '1.2'", "Copies 4f1c2e9a"),
+        ("Merge branch 'backport-18-11' into 'main'\n\nBackport 3 fixes, cherry-pick-3.1", ""),
+        ("A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
+        ("A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
+        ("A\n\n> Revert #7\n<li>Revert #8</li>", ""),
+        ("Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts1 'A'"),
+        ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts3 8"),
+        ("Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts1 'A'"),
+        ("A\n\nWe cannot backport #17", ""),
+        ("Add a test before we reland #57 (#59)", "Merges #59"),
+        ("Soon we reland \"A\"", ""),
+        ("[1.2] fix(ui): Reland \"A\"", "Reapplies1 'A'"),
+        ("revert: add partial indexes\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reverts4 'add partial indexes'"),
+        ("revert(ui, partial): A", "MayRevert 'A'"),
+        ("Revert (partially) \"A\"", "MayRevert 'A', MayRevert '(partially) \"A\"'"),
+    ];
+
+    fn examples() -> impl Iterator<Item = (&'static str, &'static str)> {
+        FORMS.iter().map(|(_, example, reading)| (*example, *reading)).chain(COMBINATIONS.iter().copied())
+    }
 
     /// An id of only digits has a `c` after it.
     fn target(text: &str) -> Target {
@@ -163,7 +170,7 @@ mod tests {
     fn every_example_reads_as_its_row_says() {
         let repository = RepositoryName::new("acme/web");
         let mut wrong = Vec::new();
-        for (_, example, reading) in FORMS {
+        for (example, reading) in examples() {
             let expected = reading.split(", ").filter_map(|clue| clue.split_once(' '));
             let expected: Vec<_> = expected.map(|(link, text)| (link.to_owned(), target(text))).collect();
             let name = |link| format!("{link:?}").replace(" { rank: ", "").replace(" }", "");
@@ -174,12 +181,11 @@ mod tests {
             }
         }
         assert!(wrong.is_empty(), "{wrong:#?}");
-        assert_eq!(forms().count(), FORMS.iter().filter(|(form, ..)| !matches!(form, Rule)).count());
     }
 
     #[test]
     fn no_letter_at_any_place_makes_it_panic() {
-        for (_, example, _) in FORMS {
+        for (example, _) in examples() {
             for (place, _) in example.char_indices() {
                 let (start, end) = example.split_at(place);
                 for letter in ["é", "“", "\u{2003}", "\"", "\n"] {
