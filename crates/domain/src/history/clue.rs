@@ -1,6 +1,9 @@
 //! What the message of a commit says about other commits and about pull requests, before it is looked up.
 
+use std::num::NonZeroU32;
+
 use super::object_id::ObjectId;
+use crate::whereabouts::RepositoryName;
 
 /// How a number was written. At GitLab, `#7` is an issue and `!7` a merge request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +25,10 @@ pub struct Number {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key([u8; 8]);
 
+/// A hash of the name of a repository. It is never 0, so an `Option` of it takes no more room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RepositoryHash(NonZeroU32);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Clue {
     pub(super) link: Link,
@@ -40,20 +47,41 @@ pub(super) enum Link {
     Follows,
     /// Commits with this `Change-Id` are copies of each other.
     SameChange,
-    /// Of a commit's clues that name something, those with the lowest rank count.
-    Reverts { rank: u8 },
-    /// Undoes the revert of its target.
-    Reapplies { rank: u8 },
+    /// Takes its target out: `Revert "Log in"`.
+    Reverts(Rank),
+    /// Undoes the revert of its target: `Reland: Log in`.
+    Reapplies(Rank),
     /// The body names it right after a word for a revert. That is a fact if the target is a revert itself, and else a doubt.
     MayRevert,
     /// It is named near such a word. That is a doubt if the commit reverts nothing else.
     Mentions,
 }
 
+/// How a revert or a reapplication names its target, from the most reliable way to the least.
+///
+/// A message often does so in several ways. Only the clues of the best rank that leads to a commit count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// The id in the body: `This reverts commit 4f1c2e9`.
+    Id,
+    /// The title in quotes: `Log in (#7)` in `Revert "Log in (#7)"`.
+    QuotedTitle,
+    /// The number in that title: `#7`.
+    QuotedNumber,
+    /// A number or an id right after the word, in the title or the merged branch: `Revert #7`, `revert-7-login`.
+    Reference,
+    /// The title without quotes: `Log in (#7)` in `revert: Log in (#7) (#9)`.
+    Title,
+    /// That title without any number: `Log in`.
+    PlainTitle,
+    /// A number in a line of the body: `Reverts acme/web#7`.
+    BodyNumber,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Target {
-    /// `project` is 0 unless the text names another repository than the followed one. Then it is a hash of that name.
-    Number { number: Number, project: u32 },
+    /// A pull request. `other_repository` is set if the text names another repository than the followed one, as `acme/api#7` does.
+    Number { number: Number, other_repository: Option<RepositoryHash> },
     /// Up to 16 of the first digits of an id.
     Commit { bytes: [u8; 8], digits: u8 },
     /// A title or a `Change-Id`.
@@ -67,10 +95,11 @@ impl Key {
         let step = |hash: u64, byte: u8| (hash ^ u64::from(byte.to_ascii_lowercase())).wrapping_mul(0x100_0000_01b3);
         Self(bytes.fold(0xcbf2_9ce4_8422_2325, step).to_be_bytes())
     }
+}
 
-    /// A hash for [`Target::Number`], which is never 0.
-    pub(super) const fn project(self) -> u32 {
-        u32::from_be_bytes([self.0[4], self.0[5], self.0[6], self.0[7]]) | 1
+impl RepositoryHash {
+    pub(super) fn of(name: &RepositoryName) -> Self {
+        Self(NonZeroU32::MIN | u64::from_be_bytes(Key::of([name.as_str()]).0) as u32)
     }
 }
 

@@ -48,24 +48,24 @@ pub(super) fn forms() -> impl Iterator<Item = Form> {
 #[rustfmt::skip]
 static FORMS: &[(Form, &str, &str)] = &[
     (Wrapper("Merge pull request {number} in {} from {branch}"), "Merge pull request #7 in A/web from x to main", "Merges #7"),
-    (Wrapper("Merge pull request {number} from {}/{branch}"), "Merge pull request #9 from acme/revert-7-x", "Merges #9, Reverts3 7"),
-    (Wrapper("Merge pull request {number} from {branch}"), "Merge pull request #9 from revert-pr-7", "Merges #9, Reverts3 7"),
+    (Wrapper("Merge pull request {number} from {}/{branch}"), "Merge pull request #9 from acme/revert-7-x", "Merges #9, Reverts(Reference) 7"),
+    (Wrapper("Merge pull request {number} from {branch}"), "Merge pull request #9 from revert-pr-7", "Merges #9, Reverts(Reference) 7"),
     (Wrapper("Merge pull request {number}{}"), "Merge pull request #7", "Merges #7"),
     (Wrapper("Merge pull request {digits} from {branch}"), "Merge pull request 47 from a into b", "Merges #47"),
     (Wrapper("Merge pull request '{title}' ({number}) from {branch}"), "Merge pull request 'A (#3)' (#7) from a into b", "Merges #7"),
     (Wrapper("Merge pull request '{title}' ({number}){}"), "Merge pull request 'A' (!3)", "Merges !3"),
-    (Wrapper("Merged in {branch} (pull request {number})"), "Merged in a (pull request #9)\n\nRevert \"A\"", "Merges #9, Reverts1 'A'"),
+    (Wrapper("Merged in {branch} (pull request {number})"), "Merged in a (pull request #9)\n\nRevert \"A\"", "Merges #9, Reverts(QuotedTitle) 'A'"),
     (Wrapper("Pull request {number}: {title}"), "Pull request #7: A", "Merges #7"),
     (Wrapper("Pull request {number}{}"), "Pull request #7", "Merges #7"),
     (Wrapper("Merged PR {digits}: {whole title}"), "Merged PR 7: A (#3)", "Merges #7"),
     (Wrapper("Merged PR {digits}{}"), "Merged PR 7", "Merges #7"),
-    (Wrapper("Auto merge of {number} - {}:{branch}, r={}"), "Auto merge of #9 - a:revert-7-x, r=b", "Merges #9, Reverts3 7"),
+    (Wrapper("Auto merge of {number} - {}:{branch}, r={}"), "Auto merge of #9 - a:revert-7-x, r=b", "Merges #9, Reverts(Reference) 7"),
     (Wrapper("Auto merge of {number}{}"), "Auto merge of #7", "Merges #7"),
     (Wrapper("Rollup merge of {number} - {}:{branch}, r={}"), "Rollup merge of #7 - a:x, r=b", "Merges #7"),
     (Wrapper("Rollup merge of {number}{}"), "Rollup merge of #7", "Merges #7"),
     (Wrapper("Merge {number}: {title}"), "Merge acme/web#7: A", "Merges #7"),
     (Wrapper("Merge {number}{numbers}"), "Merge #1 #2", "Merges #1, Merges #2"),
-    (Wrapper("Merge branch '{branch}'{}"), "Merge branch 'revert-4f1c2e9a' into 'main'", "Reverts3 4f1c2e9a"),
+    (Wrapper("Merge branch '{branch}'{}"), "Merge branch 'revert-4f1c2e9a' into 'main'", "Reverts(Reference) 4f1c2e9a"),
     (Wrapper("Merge remote-tracking branch '{branch}'{}"), "Merge remote-tracking branch 'o/main' into revert-7-x", ""),
     (Group("#", Hash), "[1.2] A (#7) (#9)", "Merges #9, Follows #7"),
     (Group("!", Bang), "A (!7)", "Merges !7"),
@@ -91,19 +91,19 @@ static FORMS: &[(Form, &str, &str)] = &[
     (BackportWord("cherrypick"), "Cherrypick 7", "Backports 7"),
     (BackportWord("backport"), "[backport 1.2] A, from #7 (#9)", "Merges #9, Backports #7"),
     (BackportWord("mergify/bp/"), "Merge pull request #9 from acme/mergify/bp/1.2/pr-7", "Merges #9, Backports 7"),
-    (RevertWord("revert"), "Revert \"A (#7)\" (#9)", "Merges #9, Reverts1 'A (#7)', Reverts2 #7"),
-    (RevertWord("undo"), "chore: undo PR 7", "Reverts3 7, Reverts4 'PR 7'"),
-    (RevertWord("back out \""), "Back out \"A\"", "Reverts1 'A'"),
+    (RevertWord("revert"), "Revert \"A (#7)\" (#9)", "Merges #9, Reverts(QuotedTitle) 'A (#7)', Reverts(QuotedNumber) #7"),
+    (RevertWord("undo"), "chore: undo PR 7", "Reverts(Reference) 7, Reverts(Title) 'PR 7'"),
+    (RevertWord("back out \""), "Back out \"A\"", "Reverts(QuotedTitle) 'A'"),
     (OtherWord("undoc"), "Drop the undocumented \"A\"\n\nBackport of #7", "Backports #7"),
     (OtherWord("undoable"), "Add an undoable \"A\"", ""),
-    (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reapplies1 'A'"),
-    (ReapplyWord("re-apply"), "Re-apply \"A\"", "Reapplies1 'A'"),
-    (ReapplyWord("reland"), "Reland: A", "Reapplies4 'A'"),
-    (ReapplyWord("re-land"), "Re-land \"A\"", "Reapplies1 'A'"),
-    (ReapplyWord("revert^2"), "Revert^2 \"A\"", "Reapplies1 'A'"),
-    (RevertedId("this reverts"), "Revert\n\nThis reverts commit\r\n4f1c2e9a, reversing\nchanges made to 9a9a9a9a.", "Reverts0 4f1c2e9a"),
-    (RevertLine("reverts "), "Revert\n\nReverts acme/web#7", "Reverts6 #7"),
-    (RevertLine("this reverts "), "Revert\n\nThis reverts CL 7.\nThis reverts merge request !8", "Reverts6 7, Reverts6 !8"),
+    (ReapplyWord("reapply"), "Reapply \"A\"\n\nThis reverts commit 4f1c2e9a.", "Reverts(Id) 4f1c2e9a, Reapplies(QuotedTitle) 'A'"),
+    (ReapplyWord("re-apply"), "Re-apply \"A\"", "Reapplies(QuotedTitle) 'A'"),
+    (ReapplyWord("reland"), "Reland: A", "Reapplies(Title) 'A'"),
+    (ReapplyWord("re-land"), "Re-land \"A\"", "Reapplies(QuotedTitle) 'A'"),
+    (ReapplyWord("revert^2"), "Revert^2 \"A\"", "Reapplies(QuotedTitle) 'A'"),
+    (RevertedId("this reverts"), "Revert\n\nThis reverts commit\r\n4f1c2e9a, reversing\nchanges made to 9a9a9a9a.", "Reverts(Id) 4f1c2e9a"),
+    (RevertLine("reverts "), "Revert\n\nReverts acme/web#7", "Reverts(BodyNumber) #7"),
+    (RevertLine("this reverts "), "Revert\n\nThis reverts CL 7.\nThis reverts merge request !8", "Reverts(BodyNumber) 7, Reverts(BodyNumber) !8"),
     (DoubtWord("partial"), "Partially revert \"A (#7)\"", "MayRevert 'A (#7)', MayRevert #7"),
     (DoubtBefore("not"), "Do not revert \"A\"", "MayRevert 'A'"),
     (DoubtBefore("don't"), "Don't revert \"A\"", "MayRevert 'A'"),
@@ -115,7 +115,7 @@ static FORMS: &[(Form, &str, &str)] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::super::clue::{Key, Number, Target};
+    use super::super::clue::{Key, Number, RepositoryHash, Target};
     use super::super::message::{read, title_keys};
     use super::*;
     use crate::whereabouts::RepositoryName;
@@ -124,28 +124,28 @@ mod tests {
     #[rustfmt::skip]
     static COMBINATIONS: &[(&str, &str)] = &[
         ("Fix #7, follow (#7) up (#7a)", ""),
-        ("Revert \"Merge pull request #7 from a/b\"", "Reverts1 'Merge pull request #7 from a/b', Reverts2 #7"),
-        ("Revert \"Revert \"A\"\" (#11)", "Merges #11, Reverts1 'Revert \"A\"'"),
-        ("Revert \"Partial backport #7\"", "Reverts1 'Partial backport #7', Mentions #7"),
-        ("revert: a: b (#7) (#9)", "Merges #9, Follows #7, Reverts4 'a: b (#7)', Reverts5 'a: b'"),
-        ("revert: a: b (#9)", "Merges #9, Reverts4 'a: b (#9)', Reverts5 'a: b'"),
-        ("Revert #7 and PR 8", "Reverts3 #7, Reverts3 8, Reverts4 '#7 and PR 8'"),
-        ("Merge branch 'revert-12345678' into 'main'", "Reverts3 12345678c, Reverts3 12345678"),
+        ("Revert \"Merge pull request #7 from a/b\"", "Reverts(QuotedTitle) 'Merge pull request #7 from a/b', Reverts(QuotedNumber) #7"),
+        ("Revert \"Revert \"A\"\" (#11)", "Merges #11, Reverts(QuotedTitle) 'Revert \"A\"'"),
+        ("Revert \"Partial backport #7\"", "Reverts(QuotedTitle) 'Partial backport #7', Mentions #7"),
+        ("revert: a: b (#7) (#9)", "Merges #9, Follows #7, Reverts(Title) 'a: b (#7)', Reverts(PlainTitle) 'a: b'"),
+        ("revert: a: b (#9)", "Merges #9, Reverts(Title) 'a: b (#9)', Reverts(PlainTitle) 'a: b'"),
+        ("Revert #7 and PR 8", "Reverts(Reference) #7, Reverts(Reference) 8, Reverts(Title) '#7 and PR 8'"),
+        ("Merge branch 'revert-12345678' into 'main'", "Reverts(Reference) 12345678c, Reverts(Reference) 12345678"),
         ("Merge branch 'revert-16-11-x' into 'main'", ""),
-        ("Merge pull request #9 from a/revert-8-backport-7", "Merges #9, Reverts3 8"),
+        ("Merge pull request #9 from a/revert-8-backport-7", "Merges #9, Reverts(Reference) 8"),
         ("Merge branch 'cherry-pick-4f1c2e9a-2' into '1.2'", "Copies 4f1c2e9a"),
         ("Merge branch 'backport-18-11' into 'main'\n\nBackport 3 fixes, cherry-pick-3.1", ""),
         ("A\n\nSee merge request https://gitlab.com/acme/web/-/merge_requests/7", "Merges !7"),
         ("A\n\nThis reverts commit 4f1c2e9a, which broke #7.", "MayRevert 4f1c2e9a, Mentions #7"),
         ("A\n\n> Revert #7\n<li>Revert #8</li>", ""),
-        ("Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts1 'A'"),
-        ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts3 8"),
-        ("Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts1 'A'"),
+        ("Revert \"A\"\n\nThe backport of #7 broke the build", "Reverts(QuotedTitle) 'A'"),
+        ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts(Reference) 8"),
+        ("Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts(QuotedTitle) 'A'"),
         ("A\n\nWe cannot backport #17", ""),
         ("Add a test before we reland #57 (#59)", "Merges #59"),
         ("Soon we reland \"A\"", ""),
-        ("[1.2] fix(ui): Reland \"A\"", "Reapplies1 'A'"),
-        ("revert: add partial indexes\n\nThis reverts commit 4f1c2e9a.", "Reverts0 4f1c2e9a, Reverts4 'add partial indexes'"),
+        ("[1.2] fix(ui): Reland \"A\"", "Reapplies(QuotedTitle) 'A'"),
+        ("revert: add partial indexes\n\nThis reverts commit 4f1c2e9a.", "Reverts(Id) 4f1c2e9a, Reverts(Title) 'add partial indexes'"),
         ("revert(ui, partial): A", "MayRevert 'A'"),
         ("Revert (partially) \"A\"", "MayRevert 'A', MayRevert '(partially) \"A\"'"),
     ];
@@ -162,8 +162,8 @@ mod tests {
         let (path, digits) = text.split_once(['#', '!']).unwrap_or(("", text));
         let Ok(value) = digits.parse() else { return Target::commit(text.trim_end_matches('c')).unwrap() };
         let sign = [('#', Hash), ('!', Bang)].into_iter().find(|(mark, _)| text.contains(*mark));
-        let project = if path.is_empty() { 0 } else { Key::of([path]).project() };
-        Target::Number { number: Number { value, sign: sign.map_or(Sign::Bare, |(_, sign)| sign) }, project }
+        let other_repository = (!path.is_empty()).then(|| RepositoryHash::of(&RepositoryName::new(path)));
+        Target::Number { number: Number { value, sign: sign.map_or(Sign::Bare, |(_, sign)| sign) }, other_repository }
     }
 
     #[test]
@@ -173,9 +173,8 @@ mod tests {
         for (example, reading) in examples() {
             let expected = reading.split(", ").filter_map(|clue| clue.split_once(' '));
             let expected: Vec<_> = expected.map(|(link, text)| (link.to_owned(), target(text))).collect();
-            let name = |link| format!("{link:?}").replace(" { rank: ", "").replace(" }", "");
             let clues = read(example, Some(&repository)).1;
-            let found: Vec<_> = clues.iter().map(|clue| (name(clue.link), clue.target)).collect();
+            let found: Vec<_> = clues.iter().map(|clue| (format!("{:?}", clue.link), clue.target)).collect();
             if found != expected {
                 wrong.push(format!("{example}: {found:?}"));
             }

@@ -104,9 +104,9 @@ impl Links {
         let naming = self.by_number.range((number.value, Vertex(0))..=(number.value, Vertex(u32::MAX)));
         let naming = naming.map(|(_, vertex)| *vertex).chain(numbers.merge_of(graph, number));
         let effect = |vertex: Vertex, clue: &Clue| match clue.link {
-            Link::Reverts { .. } => Some(Effect::Reverts),
+            Link::Reverts(_) => Some(Effect::Reverts),
             Link::MayRevert => Some(Effect::Doubts),
-            Link::Reapplies { .. } => Some(Effect::Copies),
+            Link::Reapplies(_) => Some(Effect::Copies),
             link => {
                 (!numbers.is_imported(vertex) && self.is_backport(graph, link, merge, vertex)).then_some(Effect::Copies)
             }
@@ -142,9 +142,8 @@ impl Linker<'_> {
     fn link_reverts(&mut self, vertex: Vertex) {
         let graph = self.graph;
         let clues = graph.clues(vertex);
-        let is_of_revert = |clue: &Clue| {
-            matches!(clue.link, Link::Reverts { .. } | Link::Reapplies { .. } | Link::MayRevert | Link::Mentions)
-        };
+        let is_of_revert =
+            |clue: &Clue| matches!(clue.link, Link::Reverts(_) | Link::Reapplies(_) | Link::MayRevert | Link::Mentions);
         if !clues.iter().any(is_of_revert) {
             return;
         }
@@ -186,10 +185,10 @@ impl Linker<'_> {
     fn named_by_title(&self, vertex: Vertex) -> (Vec<(Vertex, bool)>, bool) {
         let mut by_rank = BTreeMap::<_, Vec<_>>::new();
         for clue in self.graph.clues(vertex) {
-            if let Link::Reverts { rank } | Link::Reapplies { rank } = clue.link
+            if let Link::Reverts(rank) | Link::Reapplies(rank) = clue.link
                 && let Some(target) = self.resolve(vertex, clue)
             {
-                let is_reapplication = matches!(clue.link, Link::Reapplies { .. });
+                let is_reapplication = matches!(clue.link, Link::Reapplies(_));
                 by_rank
                     .entry((rank, is_reapplication))
                     .or_default()
@@ -259,7 +258,7 @@ impl Linker<'_> {
                     namesakes[..namesakes.partition_point(|one| *one < vertex)].iter().rev().take(NAMESAKES_MAX);
                 let mut ancestors = older.copied().filter(|one| graph.is_ancestor(*one, vertex)).peekable();
                 let newest = ancestors.peek().copied();
-                let is_reapplication = matches!(link, Link::Reapplies { .. });
+                let is_reapplication = matches!(link, Link::Reapplies(_));
                 ancestors.find(|one| self.links.is_in_force(graph, *one, vertex, 0) != is_reapplication).or(newest)
             }
         };

@@ -2,7 +2,7 @@
 
 use std::iter::successors;
 
-use super::clue::{Clue, Key, Link, Sign, Target};
+use super::clue::{Clue, Key, Link, Rank, Sign, Target};
 use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word, strip};
 use crate::whereabouts::RepositoryName;
@@ -251,8 +251,8 @@ impl<'a> Undoing<'a> {
         self.quoted().map_or([self.after, ""], |(before, _, after)| [before, after])
     }
 
-    const fn link(&self, rank: u8) -> Link {
-        if self.is_reapply { Link::Reapplies { rank } } else { Link::Reverts { rank } }
+    const fn link(&self, rank: Rank) -> Link {
+        if self.is_reapply { Link::Reapplies(rank) } else { Link::Reverts(rank) }
     }
 }
 
@@ -369,7 +369,7 @@ impl Reader<'_> {
         let references = self.references;
         let mut add = |link: Link, targets: Vec<Target>| match link {
             _ if !first.is_doubtful => self.add(link, targets),
-            Link::Reverts { .. } => self.add(Link::MayRevert, targets),
+            Link::Reverts(_) => self.add(Link::MayRevert, targets),
             _ => {}
         };
         for form in forms() {
@@ -377,34 +377,34 @@ impl Reader<'_> {
             for (_, rest) in places(body, start).take(CLUES_MAX) {
                 let mut ids = references.leading(rest, false);
                 ids.retain(|target| rest.trim_start().starts_with("commit") && sign_of(*target).is_none());
-                add(Link::Reverts { rank: 0 }, ids);
+                add(Link::Reverts(Rank::Id), ids);
             }
         }
         if let Some(title) = title {
             let text = |text: &str| Vec::from_iter((!text.is_empty()).then(|| Target::Text(Key::of([text]))));
             let (rest, quoted) = (title.rest(), title.quoted());
             if let Some((_, inside, _)) = quoted {
-                add(title.link(1), text(inside.trim()));
-                add(title.link(2), Vec::from_iter(own_number(inside, references)));
+                add(title.link(Rank::QuotedTitle), text(inside.trim()));
+                add(title.link(Rank::QuotedNumber), Vec::from_iter(own_number(inside, references)));
             }
-            add(title.link(3), references.leading(without_groups(rest), false));
+            add(title.link(Rank::Reference), references.leading(without_groups(rest), false));
             if quoted.is_none_or(|(before, ..)| !before.is_empty()) {
                 let shorter = groups(rest).next().filter(|_| groups(rest).nth(1).is_some());
-                add(title.link(4), text(shorter.map_or(rest, |(rest, _)| rest)));
+                add(title.link(Rank::Title), text(shorter.map_or(rest, |(rest, _)| rest)));
                 if without_groups(rest) != rest {
-                    add(title.link(5), text(without_groups(rest)));
+                    add(title.link(Rank::PlainTitle), text(without_groups(rest)));
                 }
             }
         }
         if let Some(branch) = branch {
-            add(branch.link(3), references.leading(branch.after, true));
+            add(branch.link(Rank::Reference), references.leading(branch.after, true));
         }
         for form in forms() {
             let Form::RevertLine(start) = form else { continue };
             for (_, rest) in lines_after(body, start).take(CLUES_MAX) {
                 let mut numbers = references.leading(rest, false);
                 numbers.retain(|target| sign_of(*target).is_some());
-                add(first.link(6), numbers);
+                add(first.link(Rank::BodyNumber), numbers);
             }
         }
     }
@@ -445,8 +445,8 @@ const fn sign_of(target: Target) -> Option<Sign> {
 
 fn is_same(written: Target, known: Target) -> bool {
     match (written, known) {
-        (Target::Number { number, project }, Target::Number { number: own, project: its }) => {
-            number.means(own) && project == its
+        (Target::Number { number, other_repository }, Target::Number { number: own, other_repository: its }) => {
+            number.means(own) && other_repository == its
         }
         _ => written == known,
     }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::clue::{Link, Number, Sign, Target};
+use super::clue::{Link, Number, RepositoryHash, Sign, Target};
 use super::graph::{Graph, Vertex};
 use super::message::plain_title;
 
@@ -15,7 +15,7 @@ pub(super) struct Numbers {
     /// The commits that give a number as their own, sorted.
     claims: Vec<(Number, Vertex)>,
     /// Other names of the repository, as before a rename or at a mirror.
-    aliases: BTreeSet<u32>,
+    aliases: BTreeSet<RepositoryHash>,
     /// By vertex.
     standings: Vec<Standing>,
 }
@@ -46,10 +46,8 @@ impl Numbers {
 
     /// The number in a target, unless it is one of another repository.
     pub(super) fn own(&self, target: Target) -> Option<Number> {
-        match target {
-            Target::Number { number, project } if project == 0 || self.aliases.contains(&project) => Some(number),
-            _ => None,
-        }
+        let Target::Number { number, other_repository } = target else { return None };
+        other_repository.is_none_or(|hash| self.aliases.contains(&hash)).then_some(number)
     }
 
     pub(super) fn claimed_by(&self, graph: &Graph, vertex: Vertex) -> impl Iterator<Item = Number> {
@@ -65,7 +63,7 @@ impl Numbers {
         let from = self.claims.partition_point(|(number, _)| number.value < wanted.value);
         let claims = self.claims[from..].iter().take_while(|(number, _)| number.value == wanted.value);
         let claims = claims.filter(|(number, _)| wanted.means(*number)).map(|&(number, vertex)| {
-            let is_revert = graph.clues(vertex).iter().any(|clue| matches!(clue.link, Link::Reverts { .. }));
+            let is_revert = graph.clues(vertex).iter().any(|clue| matches!(clue.link, Link::Reverts(_)));
             ((number.sign == Sign::Bang, self.standings[vertex.index()], Reverse(is_revert)), vertex)
         });
         let (best, newest) = claims.clone().max()?;
@@ -76,16 +74,16 @@ impl Numbers {
 }
 
 /// A security fork has numbers of its own, and few trailers. So another name counts if it has a tenth of them.
-fn aliases(graph: &Graph) -> BTreeSet<u32> {
-    let mut counts = BTreeMap::<u32, usize>::new();
+fn aliases(graph: &Graph) -> BTreeSet<RepositoryHash> {
+    let mut counts = BTreeMap::<Option<RepositoryHash>, usize>::new();
     for clue in graph.vertices().filter(|vertex| graph.is_on_trunk(*vertex)).flat_map(|vertex| graph.clues(vertex)) {
-        if let (Link::Merges, Target::Number { project, .. }) = (clue.link, clue.target) {
-            *counts.entry(project).or_default() += 1;
+        if let (Link::Merges, Target::Number { other_repository, .. }) = (clue.link, clue.target) {
+            *counts.entry(other_repository).or_default() += 1;
         }
     }
     let has_full_name = graph.commits.repository().is_some_and(|name| name.as_str().contains('/'));
     let count_min = (counts.values().sum::<usize>() / 10).max(if has_full_name { TRAILERS_OF_AN_ALIAS_MIN } else { 1 });
-    counts.into_iter().filter(|(_, count)| *count >= count_min).map(|(project, _)| project).collect()
+    counts.into_iter().filter(|(_, count)| *count >= count_min).filter_map(|(hash, _)| hash).collect()
 }
 
 fn standings(graph: &Graph, branch_heads: impl Iterator<Item = Vertex>) -> Vec<Standing> {

@@ -1,6 +1,6 @@
 //! Finds numbers of pull requests and ids of commits in lower-case text.
 
-use super::clue::{Key, Number, Sign, Target};
+use super::clue::{Number, RepositoryHash, Sign, Target};
 use crate::whereabouts::RepositoryName;
 
 /// No reference is longer, and no list of them has more words. This keeps the work for a huge message linear.
@@ -43,7 +43,7 @@ impl References<'_> {
             && path.ends_with(char::is_alphanumeric)
             && path.contains('/')
             && !path.contains(':');
-        (path.is_empty() || is_path).then(|| (self.in_project(path, value, sign), rest))
+        (path.is_empty() || is_path).then(|| (self.in_repository(path, value, sign), rest))
     }
 
     /// The references with which the text begins. With `is_bare`, the first one needs neither a sign nor a noun.
@@ -118,11 +118,11 @@ impl References<'_> {
                 ("/pull-requests/", Some(path)) => path.replace("/repos/", "/"),
                 _ => path.to_owned(),
             };
-            Some(self.in_project(&path, digits(rest)?.0, sign))
+            Some(self.in_repository(&path, digits(rest)?.0, sign))
         })
     }
 
-    fn in_project(self, path: &str, value: u32, sign: Sign) -> Target {
+    fn in_repository(self, path: &str, value: u32, sign: Sign) -> Target {
         if path.is_empty() {
             return number(value, sign);
         }
@@ -130,13 +130,13 @@ impl References<'_> {
         let ends_with =
             |long: &RepositoryName, word: &RepositoryName| long.as_str().rsplit('/').next() == Some(word.as_str());
         let is_own = self.0.is_some_and(|own| named.may_mean(own) || ends_with(&named, own) || ends_with(own, &named));
-        let project = if is_own { 0 } else { Key::of([named.as_str()]).project() };
-        Target::Number { number: Number { value, sign }, project }
+        let other_repository = (!is_own).then(|| RepositoryHash::of(&named));
+        Target::Number { number: Number { value, sign }, other_repository }
     }
 }
 
 pub(super) const fn number(value: u32, sign: Sign) -> Target {
-    Target::Number { number: Number { value, sign }, project: 0 }
+    Target::Number { number: Number { value, sign }, other_repository: None }
 }
 
 /// The number with which the text begins, unless it is part of a word, and what follows.
