@@ -1,9 +1,10 @@
 //! The history of a repository: one graph of commits, and which of them contain a change.
 //!
-//! - `commits` keeps what git has said. Of a message, that is the title and the `clue`s that `message` reads by the table in `forms`.
+//! - `commits` keeps what git has said. Of a message, it keeps the title and the `clue`s, which `message` reads by the table in `forms`.
 //! - `graph` orders the commits that `refs` lead to, and knows their ancestry.
-//! - `numbers` finds the commit that merged a pull request, and `links` the copies and reverts of each commit.
+//! - `numbers` finds the commit that merged a pull request, and `links` resolves the clues to the copies and reverts of each commit.
 //! - `containment` follows one change through the graph. `releases` picks the tags that are shown for it.
+//! - `comparison` lists the changes that two commits differ in.
 //!
 //! All of it is derived and in memory. It depends only on the refs, so nodes that have fetched the same refs give the same answers.
 

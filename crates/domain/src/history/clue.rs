@@ -10,7 +10,7 @@ use crate::whereabouts::RepositoryName;
 pub enum Sign {
     Hash,
     Bang,
-    /// It means either.
+    /// Without a sign, as in `PR 7`. It means either of the others.
     Bare,
 }
 
@@ -29,21 +29,23 @@ pub(super) struct Key([u8; 8]);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RepositoryHash(NonZeroU32);
 
+/// One statement of a message, such as "reverts #7". Its target may not exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Clue {
     pub(super) link: Link,
     pub(super) target: Target,
 }
 
+/// What a commit is to the target of a clue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Link {
-    /// The commit's own number.
+    /// The target is the commit's own number: `Log in (#7)`.
     Merges,
-    /// A copy of a commit that it names by its id.
+    /// A copy of a commit that it names by its id: `(cherry picked from commit 4f1c2e9)`.
     Copies,
-    /// A copy of a pull request, on a branch that lacks that.
+    /// A copy of a pull request, on a branch that lacks the pull request: `Backport of #7`.
     Backports,
-    /// The same if it is not older than the pull request: `Title (#7) (#9)`.
+    /// A number before the commit's own: `#7` in `Log in (#7) (#9)`. It marks a backport if the commit is not older than #7, or has its title.
     Follows,
     /// Commits with this `Change-Id` are copies of each other.
     SameChange,
@@ -51,9 +53,10 @@ pub(super) enum Link {
     Reverts(Rank),
     /// Undoes the revert of its target: `Reland: Log in`.
     Reapplies(Rank),
-    /// The body names it right after a word for a revert. That is a fact if the target is a revert itself, and else a doubt.
+    /// The title says `Partially revert #7`, or only the body says `This reverts commit 4f1c2e9`. That is a doubt, unless the target is a
+    /// revert itself and is not named by a number.
     MayRevert,
-    /// It is named near such a word. That is a doubt if the commit reverts nothing else.
+    /// The target is near a word for a revert: `This reverts the cache of #7`. That is a doubt if the commit reverts nothing else.
     Mentions,
 }
 
@@ -80,7 +83,7 @@ pub(super) enum Rank {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Target {
-    /// A pull request. `other_repository` is set if the text names another repository than the followed one, as `acme/api#7` does.
+    /// A pull request. `other_repository` is set if the text names another repository than the followed repository, as `acme/api#7` does.
     Number { number: Number, other_repository: Option<RepositoryHash> },
     /// Up to 16 of the first digits of an id.
     Commit { bytes: [u8; 8], digits: u8 },

@@ -75,7 +75,7 @@ pub(super) struct Record {
 /// Adds commits in any order. Their parents are looked up at the end.
 pub struct Appender {
     commits: Commits,
-    /// Those of the new commits, by chunk. One list for all would leave tens of megabytes behind as it grows.
+    /// The parents of the new commits, by chunk. A single list would leave tens of megabytes behind as it grows.
     parents: BTreeMap<usize, Vec<ObjectId>>,
     /// The commits of queues' lines, which overlap.
     of_lines: BTreeSet<CommitId>,
@@ -83,7 +83,7 @@ pub struct Appender {
 }
 
 impl Commits {
-    /// `repository` tells the numbers of its own pull requests from those of others.
+    /// `repository` tells the numbers of its own pull requests from the numbers of other repositories.
     pub fn new(repository: Option<RepositoryName>) -> Self {
         Self { repository, ..Self::default() }
     }
@@ -130,7 +130,7 @@ impl Commits {
         &self.chunks[slot as usize / CHUNK_COMMITS].records[slot as usize % CHUNK_COMMITS]
     }
 
-    /// The title of a commit, and then that of its pull request if the body has it.
+    /// The title of a commit, and then the title of its pull request if the body has it.
     pub(super) fn titles(&self, slot: Slot) -> impl Iterator<Item = &str> {
         let (chunk, range) = self.extent(slot, 0);
         chunk.titles[range].split('\n')
@@ -147,7 +147,8 @@ impl Commits {
     }
 
     fn extent(&self, slot: Slot, column: usize) -> (&Chunk, Range<usize>) {
-        let (chunk, index) = (&self.chunks[slot as usize / CHUNK_COMMITS], slot as usize % CHUNK_COMMITS);
+        let chunk = &self.chunks[slot as usize / CHUNK_COMMITS];
+        let index = slot as usize % CHUNK_COMMITS;
         let end = |index: usize| chunk.records[index].ends[column] as usize;
         (chunk, index.checked_sub(1).map_or(0, end)..end(index))
     }
@@ -198,10 +199,8 @@ impl Appender {
 
     pub fn finish(mut self) -> Commits {
         for id in &self.merged_by_lines - &self.of_lines {
-            self.push(
-                &NewCommit { id: id.as_str(), parents: "", committed_at_s: 0, authorship: "", message: "" },
-                true,
-            );
+            let stub = NewCommit { id: id.as_str(), parents: "", committed_at_s: 0, authorship: "", message: "" };
+            self.push(&stub, true);
         }
         let Self { mut commits, parents, .. } = self;
         let new = small(commits.by_id.len())..small(commits.len());

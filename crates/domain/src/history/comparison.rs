@@ -1,6 +1,6 @@
-//! What two commits differ in: the changes that one contains, and the other does not.
+//! What two commits differ in: the changes that only one of them contains.
 //!
-//! The difference comes from the commits that lie on one side alone. Each stands for a change: its own, or the one that it copies or
+//! The difference comes from the commits that lie on one side alone. Each commit stands for a change: its own, or the change that it copies or
 //! reverts. Whether a side contains that change is then asked as for `where`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ pub trait ReportedMerges {
     fn commit_of(&self, number: Number) -> Option<CommitId>;
 }
 
-/// A pull request with its merge, or a commit that has none.
+/// A pull request with its merge, or a commit without a pull request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Change {
     pub commit: Vertex,
@@ -60,15 +60,12 @@ pub struct Changes<'a, Reports> {
 
 impl Change {
     pub fn follow(self, history: &History) -> Containment {
-        match self.number {
-            Some(number) => history.follow_pull_request(number, self.commit),
-            None => history.follow_commit(self.commit),
-        }
+        Containment::new(&history.graph, &history.links, &history.commits_of(self.commit, self.number))
     }
 }
 
 impl<Reports: ReportedMerges> Changes<'_, Reports> {
-    /// Those that arrive, and then those that leave, each oldest first.
+    /// The changes that arrive, and then the changes that leave, each oldest first.
     pub fn between(&self, from: Vertex, to: Vertex) -> Result<Vec<Difference>, TooFarApart> {
         let suspects = self.suspects(from, to)?;
         let difference = |change| {
@@ -93,7 +90,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         let mut places = BTreeMap::new();
         for commit in graph.line(head).take(count) {
             let brought = [commit].into_iter().chain(graph.brought_in(commit)).take(COMMITS_APART_MAX);
-            // A reverted change keeps its place. One that was picked from a release takes the place of its copy.
+            // A reverted change keeps its place. A change that was picked from a release takes the place of its copy.
             places.extend(self.behind(brought.collect()).into_iter().map(|change| (change, commit.min(change.commit))));
         }
         let mut latest: Vec<_> = places.keys().copied().collect();
@@ -105,7 +102,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
     fn suspects(&self, from: Vertex, to: Vertex) -> Result<Vec<Vertex>, TooFarApart> {
         let History { graph, links, .. } = self.history;
         let one_sided = graph.one_sided(from, to, COMMITS_APART_MAX).ok_or(TooFarApart)?;
-        // The head of a pull request has it, also without its merge.
+        // The head of a pull request contains the change, also without its merge.
         let merge_of_head =
             |head: &Vertex| graph.merged_by(*head).filter(|merge| graph.parents(*merge).get(1) == Some(head));
         let mut suspects: Vec<_> = one_sided.iter().filter_map(merge_of_head).collect();
@@ -174,8 +171,8 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         links.originals.of(commit).chain(links.reverted.of(commit)).chain(only_reported).collect()
     }
 
-    /// Whether a commit copies and reverts nothing. Of commits that are copies of each other, one counts as the original: a pull request
-    /// if there is one, and the first in the graph, which begins with the default branch.
+    /// Whether a commit copies and reverts nothing. Of commits that are copies of each other, a single commit counts as the original:
+    /// a pull request if possible, and then the first commit in the graph, which begins with the default branch.
     fn is_original(&self, commit: Vertex) -> bool {
         let rank = |one: Vertex| (self.claimed_by(one).is_none_or(|change| change.commit != one), one);
         self.sources(commit)
@@ -201,12 +198,11 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         pull_request.unwrap_or(Change { commit, number: None })
     }
 
+    /// The pull request that this very commit has merged, according to its message or else to a report.
     fn claimed_by(&self, commit: Vertex) -> Option<Change> {
-        match self.history.merged_with(commit) {
-            Some(number) => Some(Change { commit: self.history.merge_of(number)?, number: Some(number) }),
-            None => {
-                self.reports.number_of(&self.history.id(commit)).map(|number| Change { commit, number: Some(number) })
-            }
+        if let Some(number) = self.history.merged_with(commit) {
+            return Some(Change { commit: self.history.merge_of(number)?, number: Some(number) });
         }
+        self.reports.number_of(&self.history.id(commit)).map(|number| Change { commit, number: Some(number) })
     }
 }

@@ -1,8 +1,37 @@
 //! Follows one change through the graph, to tell for every commit whether it contains the change.
 //!
-//! Few commits matter to a change: itself, its copies, their reverts, and the reverts of those. They are its *events*. Commits that descend
-//! from the same events and have the same parts are a *region*. One pass from the first event on assigns the regions. Where a merge joins
-//! two of them, the side that differs from their common ancestors wins, as it does in git's merge of the files.
+//! Ancestry does not tell that: a cherry-pick has the change without descending from it, and a revert descends from it without having it.
+//! In this graph, `M` merges the pull request that is followed, `R` reverts `M`, and `P` and `Q` are cherry-picks of `p` and `q`.
+//!
+//! ```text
+//! 1.x          P---x---Q
+//!             /
+//! main   ----a-------M---b---c---R---d
+//!            |\     /     \
+//! topic      | p---q       \
+//!             \             \
+//! docs         e-------------f
+//! ```
+//!
+//! - The *parts* of the change are the commits that it consists of: `p` and `q`. Each part is copied and reverted on its own.
+//! - Its *events* are the few commits that add or remove parts, or may do so: the head `q`, the merge `M`, and `R`, `P` and `Q`.
+//! - A *region* is the commits that descend from the same events and have the same parts. They all have the same [`ChangeStatus`]:
+//!
+//!   | region | events | parts | presence |
+//!   |---|---|---|---|
+//!   | `a p e` | | | absent |
+//!   | `q` | `q` | `p q` | present |
+//!   | `M b c f` | `q M` | `p q` | present |
+//!   | `R d` | `q M R` | | reverted |
+//!   | `P x` | `P` | `p` | absent, with the doubt that it is partly copied |
+//!   | `Q` | `P Q` | `p q` | present |
+//!
+//! - A *stretch* is the commits of a region that first parents connect. `M b c` is a stretch, and `f` is another, since its first parent
+//!   `e` is in another region. Each stretch knows the stretch before it, so a branch is walked by stretches instead of commits.
+//! - A *turn* is a commit at which a first-parent line gains or loses the change: `M` and `R` on `main`, `f` on `docs`, and `Q` on `1.x`.
+//!
+//! One sweep over the commits, from the first event on and parents first, assigns the stretches. Most commits just inherit the stretch of
+//! their parent. Where a merge joins two regions, the side that differs from their common ancestors wins, as in git's merge of files.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,7 +40,7 @@ use super::commits::small;
 use super::graph::{BLOCK, Graph, Vertex};
 use super::links::{Effect, Links};
 
-/// A set of the parts of a change, a bit for each.
+/// A set of the parts of a change, a bit for each part.
 type Parts = u128;
 
 /// A merge with more commits is followed as a whole.
@@ -24,7 +53,7 @@ pub enum Presence {
     Absent,
 }
 
-/// Each has the commit that causes it.
+/// Why a [`Presence`] may be wrong, with the commit that causes the doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Doubt {
     MayBeReverted(Vertex),
@@ -38,12 +67,12 @@ pub struct ChangeStatus {
     pub presence: Presence,
     /// The change itself, or the copy or revert that decides.
     pub cause: Option<Vertex>,
-    /// Whether it descends from the change itself.
+    /// Whether the commit descends from the change itself.
     pub has_original: bool,
     pub doubt: Option<Doubt>,
 }
 
-/// Where a change is in one history.
+/// Which commits of a history contain one change.
 #[derive(Debug)]
 pub struct Containment {
     /// The commit of the change.
@@ -62,13 +91,13 @@ pub struct Containment {
 struct Stretch {
     region: usize,
     first: Vertex,
-    /// That of the first parent of `first`.
+    /// The index of the stretch that contains the first parent of `first`.
     before: u32,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Region {
-    /// A bit for each.
+    /// The events that its commits descend from, a bit for each event.
     events: Vec<u64>,
     present: Parts,
     reverted: Parts,
@@ -87,7 +116,7 @@ struct Event {
 
 type Effects = BTreeMap<Vertex, Effect>;
 
-/// The regions with each set of events. There are several only if the order of merges decides whether a revert holds.
+/// The regions with each set of events. A set has several regions only if the order of merges decides whether a revert holds.
 type ByEvents = BTreeMap<Vec<u64>, Vec<usize>>;
 
 /// The commits that a change consists of.
@@ -95,14 +124,14 @@ pub(super) struct ChangeCommits {
     pub(super) origin: Vertex,
     /// The commit that has all parts before their merge.
     pub(super) head: Option<Vertex>,
-    /// Sorted.
+    /// The parts, sorted.
     pub(super) parts: Vec<Vertex>,
-    /// Commits that act on the whole change, and that the links lack.
+    /// Commits that act on the whole change, and that the links lack: they name the number of a merge that was only reported.
     pub(super) named: Vec<(Vertex, Effect)>,
 }
 
 impl ChangeCommits {
-    /// Whether any commit copies or reverts it, or may do that.
+    /// Whether any commit copies or reverts the change, or may do so.
     pub(super) fn is_linked(&self, links: &Links) -> bool {
         self.parts.iter().any(|part| !effects(links, *part, &self.named).is_empty())
     }
@@ -111,23 +140,18 @@ impl ChangeCommits {
     pub(super) fn by_ancestry(&self, graph: &Graph, at: Vertex) -> ChangeStatus {
         let cause = self.head.into_iter().chain([self.origin]).find(|whole| graph.is_ancestor(*whole, at));
         let presence = if cause.is_some() { Presence::Present } else { Presence::Absent };
-        ChangeStatus {
-            presence,
-            cause,
-            has_original: cause.is_some() && graph.is_ancestor(self.origin, at),
-            doubt: None,
-        }
+        let has_original = cause.is_some() && graph.is_ancestor(self.origin, at);
+        ChangeStatus { presence, cause, has_original, doubt: None }
     }
 }
 
 impl Containment {
     pub(super) fn new(graph: &Graph, links: &Links, commits: &ChangeCommits) -> Self {
-        let (origin, head) = (commits.origin, commits.head);
-        let (parts, named) = (&commits.parts[..], &commits.named);
+        let &ChangeCommits { origin, head, ref parts, ref named } = commits;
         let of_parts =
             |parts: &[Vertex]| parts.iter().map(|part| effects(links, *part, named)).collect::<BTreeSet<_>>();
-        // Parts with the same copies and reverts share a bit.
-        let groups = Some(parts).filter(|parts| parts.len() <= COMMITS_OF_A_MERGE_MAX).map(of_parts);
+        // Parts with the same copies and reverts share a bit. If the bits do not suffice, the merge is followed as a whole.
+        let groups = Some(&parts[..]).filter(|parts| parts.len() <= COMMITS_OF_A_MERGE_MAX).map(of_parts);
         let groups =
             groups.filter(|groups| groups.len() <= Parts::BITS as usize).unwrap_or_else(|| of_parts(&[origin]));
         let mut events = BTreeMap::<Vertex, Event>::new();
@@ -164,7 +188,8 @@ impl Containment {
 
     /// The commits of a first-parent line at which the change has come or gone, oldest first.
     pub fn turns(&self, head: Vertex) -> Vec<(Vertex, ChangeStatus)> {
-        let (mut turns, mut index) = (Vec::new(), self.stretch(head));
+        let mut turns = Vec::new();
+        let mut index = self.stretch(head);
         while index != 0 {
             let Stretch { region, first, before } = self.stretches[index as usize];
             let status = self.status(region);
@@ -194,17 +219,20 @@ impl Containment {
         ChangeStatus { presence, cause, has_original, doubt }
     }
 
+    /// Assigns a stretch to each vertex from the first event on.
     fn sweep(&mut self, graph: &Graph, events: &BTreeMap<Vertex, Event>) {
         let mut by_events = ByEvents::from([(self.regions[0].events.clone(), vec![0])]);
         let mut events = events.iter().enumerate().peekable();
-        // All vertices from `run_start` on are in the stretch `run`.
-        let (mut run_start, mut run) = (Vertex(0), 0);
+        // The *run* is the latest vertices in a row that share a stretch: all from `run_start` on are in the stretch `run`.
+        let mut run_start = Vertex(0);
+        let mut run = 0;
         while self.start + self.stretch_of.len() < graph.len() {
             let vertex = Vertex(small(self.start + self.stretch_of.len()));
             if let Some(last) = self.stretch_of.last().filter(|last| **last != run) {
-                (run_start, run) = (Vertex(vertex.0 - 1), *last);
+                run_start = Vertex(vertex.0 - 1);
+                run = *last;
             }
-            // Far from the events, whole blocks have no parent outside the run.
+            // Far from the events, whole blocks have no parent outside the run, and so belong to it.
             if vertex.index().is_multiple_of(BLOCK) && graph.oldest_parent_in_block(vertex) >= Some(run_start) {
                 let end = graph.len().min(vertex.index() + BLOCK);
                 if events.peek().is_none_or(|(_, (at, _))| at.index() >= end) {
@@ -236,6 +264,7 @@ impl Containment {
         }
     }
 
+    /// The region of a merge of two regions. `is_shared` tells whether a commit is an ancestor of both parents.
     fn merged(
         &mut self,
         first: usize,
@@ -245,12 +274,15 @@ impl Containment {
     ) -> usize {
         let (ours, theirs) = (&self.regions[first], &self.regions[second]);
         let pairs = || ours.events.iter().zip(&theirs.events);
+        // A side that has seen all events of the other side decides: a merge of `d` and `f` in the drawing has the revert.
         if pairs().all(|(ours, theirs)| theirs & !ours == 0) {
             return first;
         }
         if pairs().all(|(ours, theirs)| ours & !theirs == 0) {
             return second;
         }
+        // Each side has events of its own, so the base is the region with their common events. For `d` and `Q` that is the region of `a`,
+        // which lacks the parts. `Q` differs from it and wins, so a merge of `1.x` brings the change back to `main`.
         // A criss-cross merge has no single base. Then a part that one side has reverted stays out.
         let common: Vec<u64> = pairs().map(|(ours, theirs)| ours & theirs).collect();
         let base = match by_events.get(&common).map(Vec::as_slice) {
@@ -275,6 +307,7 @@ impl Containment {
         self.intern(region, by_events)
     }
 
+    /// The index of a region, which is added unless a region has the same events and parts.
     fn intern(&mut self, region: Region, by_events: &mut ByEvents) -> usize {
         let known = by_events.entry(region.events.clone()).or_default();
         known.iter().copied().find(|one| self.regions[*one].present == region.present).unwrap_or_else(|| {
@@ -286,12 +319,14 @@ impl Containment {
 }
 
 impl Region {
+    /// The region that begins with an event, whose index is `bit`.
     fn after(&self, vertex: Vertex, Event { adds, removes, doubts }: Event, bit: usize) -> Self {
         let present = (self.present | adds) & !removes;
         let mut after = Self { present, reverted: (self.reverted | self.present) & !present, ..self.clone() };
         after.events[bit / 64] |= 1 << (bit % 64);
         if present != self.present {
-            (after.cause, after.doubt) = (Some(vertex), None);
+            after.cause = Some(vertex);
+            after.doubt = None;
         } else if doubts & present != 0 {
             after.doubt = Some(vertex);
         }
@@ -299,7 +334,7 @@ impl Region {
     }
 }
 
-/// The commits that bring a part in, take it out, or may do that. The revert of a revert is a copy, and the copy of a revert a revert.
+/// The commits that bring a part in, take it out, or may take it out. The revert of a revert is a copy, and the copy of a revert a revert.
 fn effects(links: &Links, part: Vertex, named: &[(Vertex, Effect)]) -> Effects {
     let mut pending = VecDeque::from([(part, Effect::Copies)]);
     pending.extend(named);

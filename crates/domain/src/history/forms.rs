@@ -6,10 +6,10 @@ use self::Form::{
 };
 use super::clue::Sign::{self, Bang, Hash};
 
-/// Only wrappers mind the letter case. The others are written in lower case.
+/// Only wrappers mind the letter case. The other forms are written in lower case.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Form {
-    /// A whole title; the first that matches counts. `{number}` has a sign and `{digits}` has none. Numbers at the end of
+    /// A whole title; the first wrapper that matches counts. `{number}` has a sign and `{digits}` has none. Numbers at the end of
     /// a `{whole title}` are no pull requests. `{}` is any text.
     Wrapper(&'static str),
     /// What is before the digits in parentheses at the end of a title.
@@ -18,12 +18,13 @@ pub(super) enum Form {
     Trailer(&'static str, Sign),
     /// What is before and after the id of the original in the body.
     CopiedId(&'static str, &'static str),
-    /// What is before the numbers or ids of the originals in the body, unless that of a revert.
+    /// What is before the numbers or ids of the originals in the body, unless the commit is a revert.
     Origin(&'static str),
-    /// The same, but only at the start of a line or after `This`.
+    /// Like `Origin`, but only at the start of a line or after `This`.
     BareOrigin(&'static str),
+    /// Begins the line of the body with Gerrit's id of a change.
     ChangeId(&'static str),
-    /// These three begin a word of the title or the merged branch.
+    /// This and the next two forms begin a word of the title or the merged branch.
     BackportWord(&'static str),
     RevertWord(&'static str),
     /// In a title, only at the start, after an optional `[tag]` or `scope:`.
@@ -34,7 +35,7 @@ pub(super) enum Form {
     RevertLine(&'static str),
     /// Right before or after the word for a revert, or in its scope, it makes a revert a doubt.
     DoubtWord(&'static str),
-    /// The same, but only right before the word.
+    /// Like `DoubtWord`, but only right before the word.
     DoubtBefore(&'static str),
     /// Begins like a word for a revert, and is none.
     OtherWord(&'static str),

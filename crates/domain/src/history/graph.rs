@@ -1,7 +1,8 @@
 //! The commits that refs lead to, parents before children, and their ancestry.
 //!
-//! The order is that in which a depth-first walk leaves the commits. It begins at the default branch, and takes first parents first. So the
-//! commits that the walk found through a commit lie right before it, and for one on the trunk these are all its ancestors. Dates play no part.
+//! The order is the order in which a depth-first walk leaves the commits. It begins at the default branch, and takes first parents first. So the
+//! commits that the walk found through a commit lie right before it, and for a commit on the trunk these are all its ancestors.
+//! Dates play no part.
 
 use std::collections::{BTreeMap, BinaryHeap};
 use std::iter::successors;
@@ -20,20 +21,20 @@ const NONE: u32 = u32::MAX;
 /// Marks a commit that the walk has entered, and not left yet.
 const ENTERED: u32 = u32::MAX - 1;
 
-/// So many vertices in a row are a block. The random histories of the tests are short.
+/// The number of vertices in a block, which a sweep can skip as a whole. The random histories of the tests are short.
 pub(super) const BLOCK: usize = if cfg!(test) { 3 } else { 128 };
 
 #[derive(Default)]
 pub(super) struct Graph {
     pub(super) commits: Commits,
-    /// By slot.
+    /// The vertex of each slot.
     vertices: Vec<u32>,
     places: Vec<Place>,
-    /// Those of all vertices, one after the other.
+    /// The parents of all vertices, in the order of the vertices.
     parents: Vec<Vertex>,
     /// By vertex: whether its first-parent line begins where the trunk does.
     has_trunk_root: Vec<bool>,
-    /// By block; `None` if it has a root.
+    /// The oldest parent of any commit in each block; `None` if the block has a root.
     oldest_parents: Vec<Option<Vertex>>,
     /// The head of the default branch, whose first-parent line is the trunk.
     trunk_head: u32,
@@ -42,7 +43,7 @@ pub(super) struct Graph {
 struct Place {
     slot: Slot,
     parents_end: u32,
-    /// All vertices from this one up to the commit are its ancestors.
+    /// All vertices from this vertex up to the commit are its ancestors.
     found_from: u32,
     /// The slot of the merge through which the walk found it.
     merged_by: Slot,
@@ -58,18 +59,13 @@ impl Vertex {
 
 impl Graph {
     pub(super) fn new(commits: Commits) -> Self {
-        let (vertices, places) = (vec![NONE; commits.len()], Vec::with_capacity(commits.len()));
-        Self {
-            parents: Vec::with_capacity(commits.len()),
-            commits,
-            vertices,
-            places,
-            trunk_head: NONE,
-            ..Self::default()
-        }
+        let vertices = vec![NONE; commits.len()];
+        let places = Vec::with_capacity(commits.len());
+        let parents = Vec::with_capacity(commits.len());
+        Self { commits, vertices, places, parents, trunk_head: NONE, ..Self::default() }
     }
 
-    /// Adds a commit and its ancestors. The first one is the head of the trunk.
+    /// Adds a commit and its ancestors. The first tip is the head of the trunk.
     pub(super) fn add_tip(&mut self, tip: &CommitId) {
         let Some(tip) = self.commits.slot_of(tip) else { return };
         // A commit is on the stack to be entered, and again with its `found_from` to be left.
@@ -140,7 +136,7 @@ impl Graph {
         self.commits.starting_with(prefix).filter_map(|slot| self.at(slot))
     }
 
-    /// The commit whose id begins so, if there is exactly one.
+    /// The commit whose id begins with a prefix, if there is exactly one.
     pub(super) fn find(&self, prefix: ObjectId) -> Option<Vertex> {
         let mut found = self.starting_with(prefix);
         found.next().filter(|_| found.next().is_none())
@@ -175,7 +171,7 @@ impl Graph {
         &self.parents[vertex.index().checked_sub(1).map_or(0, end)..end(vertex.index())]
     }
 
-    /// The oldest parent of any commit in the block of this one; `None` if one of them has no parent.
+    /// The oldest parent of any commit in the block of a vertex; `None` if a commit there has no parent.
     pub(super) fn oldest_parent_in_block(&self, vertex: Vertex) -> Option<Vertex> {
         self.oldest_parents[vertex.index() / BLOCK]
     }
@@ -189,7 +185,7 @@ impl Graph {
         successors(Some(head), |vertex| self.parents(*vertex).first().copied())
     }
 
-    /// The merge that has brought a commit in: into the default branch, if that has it.
+    /// The merge that has brought a commit in: into the default branch, if that branch has the commit.
     pub(super) fn merged_by(&self, vertex: Vertex) -> Option<Vertex> {
         self.at(self.places[vertex.index()].merged_by)
     }
@@ -218,7 +214,8 @@ impl Graph {
                 return true;
             }
         }
-        let (mut pending, mut last) = (BinaryHeap::from([new]), None);
+        let mut pending = BinaryHeap::from([new]);
+        let mut last = None;
         while let Some(vertex) = pending.pop().filter(|vertex| *vertex >= old) {
             if self.places[vertex.index()].found_from <= old.0 {
                 return true;
@@ -251,10 +248,13 @@ impl Graph {
 
     /// The commits that only the other parents of a merge lead to, oldest first.
     pub(super) fn brought_in(&self, merge: Vertex) -> Vec<Vertex> {
-        // Of two entries for one commit, that which the first parent leads to comes out first.
+        // Of two entries for one commit, the entry that the first parent leads to comes out first.
         let parents = self.parents(merge).iter().enumerate();
         let mut pending: BinaryHeap<_> = parents.map(|(place, parent)| (*parent, place == 0)).collect();
-        let (mut brought, mut last, mut new_ones) = (Vec::new(), None, pending.len().saturating_sub(1));
+        let mut brought = Vec::new();
+        let mut last = None;
+        // The number of pending entries that the first parent does not lead to.
+        let mut new_ones = pending.len().saturating_sub(1);
         while new_ones > 0
             && let Some((vertex, was_there)) = pending.pop()
         {

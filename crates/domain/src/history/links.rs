@@ -1,6 +1,6 @@
 //! Looks up what the clues of messages name: the copies and the reverts of each commit.
 //!
-//! A link to a merge is also one to each of its parts. So whoever follows a commit need not know which merges it was in.
+//! A link to a merge is also a link to each of its parts. So a commit can be followed without knowing which merges it was in.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +10,13 @@ use super::message::{plain_title, speaks_of_backport, title_keys};
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
 
-/// Of the commits with a quoted title, so many of the nearest are tried.
+/// The most commits with a quoted title that are tried, nearest first. Titles such as `Update dependencies` repeat.
 const NAMESAKES_MAX: usize = 200;
 
-/// Reverts of reverts are followed so deep to tell which of two namesakes is in force.
+/// How deep reverts of reverts are followed to tell which of two commits with one title is in force.
 const REAPPLICATIONS_MAX: usize = 4;
 
-/// The links to parts of merges, in all. It bounds the memory for a history that reverts huge merges over and over.
+/// The most links to parts of merges, in all. This bounds the memory for a history that reverts huge merges over and over.
 const LINKS_TO_PARTS_MAX: usize = 5_000_000;
 
 /// Pairs of a commit and a commit that is linked to it.
@@ -35,7 +35,7 @@ pub(super) struct Links {
     by_number: BTreeSet<(u32, Vertex)>,
 }
 
-/// What a commit does to another one.
+/// What a commit does to another commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Effect {
     Doubts,
@@ -55,7 +55,7 @@ struct Linker<'a> {
 }
 
 impl Relation {
-    /// The commits from one on that have a link, in order, once for each link.
+    /// The commits from `first` on that have a link, in order, once for each link.
     pub(super) fn linked_from(&self, first: Vertex) -> impl Iterator<Item = Vertex> {
         self.0.range((first, Vertex(0))..).map(|(vertex, _)| *vertex)
     }
@@ -66,7 +66,7 @@ impl Relation {
 }
 
 impl Links {
-    /// Reverts come first: a copy on the same branch counts only after one.
+    /// Reverts come first: a copy on the same branch counts only after a revert.
     pub(super) fn new(graph: &Graph, numbers: &Numbers) -> Self {
         let (links, all_reverts) = Default::default();
         let mut linker =
@@ -78,7 +78,9 @@ impl Links {
         linker.links
     }
 
-    /// The commits that a merge has brought in, without those that cancel each other. Another commit is its own only part.
+    /// The commits that a merge has brought in, without commits that cancel each other. A commit that is no merge is its own only part.
+    ///
+    /// Of `Try a cache`, `Log in` and `Revert "Try a cache"`, only `Log in` is a part.
     pub(super) fn parts(&self, graph: &Graph, vertex: Vertex) -> Vec<Vertex> {
         let mut parts: BTreeSet<_> = graph.brought_in(vertex).into_iter().filter(|one| !graph.is_merge(*one)).collect();
         for part in Vec::from_iter(parts.iter().copied()) {
@@ -117,6 +119,8 @@ impl Links {
     }
 
     /// A number in a message may only refer to a pull request. It means a copy on a branch that lacks the original.
+    ///
+    /// `Log in (#7) (#9)` on `1.x` is a backport of #7. On a branch that has #7, it is a follow-up.
     fn is_backport(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
         let is_later = || graph.record(copy).committed_at() >= graph.record(original).committed_at();
         let has_its_title = || plain_title(graph.title(copy)) == plain_title(graph.title(original));
@@ -130,7 +134,7 @@ impl Links {
             && !(graph.is_ancestor(original, copy) && self.is_in_force(graph, original, copy, 0))
     }
 
-    /// Whether no revert before `at` holds.
+    /// Whether a commit is unreverted at `at`: each of its reverts before `at` was reverted in turn.
     fn is_in_force(&self, graph: &Graph, vertex: Vertex, at: Vertex, depth: usize) -> bool {
         let holds =
             |revert| revert != at && graph.is_ancestor(revert, at) && self.is_in_force(graph, revert, at, depth + 1);
@@ -155,13 +159,13 @@ impl Linker<'_> {
         for &(target, by_number) in &named {
             if !is_reapplication {
                 self.link(Effect::Reverts, target, vertex, by_number);
-                // The only commit of such a merge is the revert, and is the one that people pick.
+                // The only commit of such a merge is the revert, and is the commit that people pick.
                 if let [only] = self.links.parts(graph, vertex)[..] {
                     self.link(Effect::Reverts, target, only, by_number);
                 }
                 continue;
             }
-            // A revert that has taken out more than this stays in force for the rest.
+            // A revert that has taken out more than this stays in force for the rest: `Reland #7` after `Revert #7 and #8`.
             let own = self.links.parts(graph, target).into_iter().filter(|part| *part != target).count() + 1;
             let is_undone = |revert: &Vertex| self.all_reverts[revert] <= own && graph.is_ancestor(*revert, vertex);
             for revert in Vec::from_iter(self.links.reverts.of(target).filter(is_undone)) {
@@ -169,19 +173,20 @@ impl Linker<'_> {
             }
             self.link(Effect::Copies, target, vertex, by_number);
         }
-        for clue in clues
-            .iter()
-            .filter(|clue| clue.link == Link::MayRevert || (clue.link == Link::Mentions && named.is_empty()))
-        {
+        let is_doubt = |clue: &&Clue| clue.link == Link::MayRevert || (clue.link == Link::Mentions && named.is_empty());
+        for clue in clues.iter().filter(is_doubt) {
             let Some(target) = self.resolve(vertex, clue) else { continue };
             let by_number = matches!(clue.target, Target::Number { .. });
+            // A commit that brings a change back often keeps its title, and says only in the body that it reverts the revert.
             let is_fact = clue.link == Link::MayRevert && !by_number && self.all_reverts.contains_key(&target);
             self.link(if is_fact { Effect::Reverts } else { Effect::Doubts }, target, vertex, by_number);
         }
     }
 
-    /// The targets of the first form that names an ancestor, or else of the first that names anything: a revert that was picked onto
-    /// another branch names a commit of the first one. Each comes with whether a number has named it.
+    /// The targets of the best rank that names an ancestor, or else of the best rank that names any commit, and whether they are
+    /// reapplied. Each target comes with whether a number has named it.
+    ///
+    /// A revert that was picked from `main` onto `1.x` has the id of a commit on `main`, but its quoted title finds the backport.
     fn named_by_title(&self, vertex: Vertex) -> (Vec<(Vertex, bool)>, bool) {
         let mut by_rank = BTreeMap::<_, Vec<_>>::new();
         for clue in self.graph.clues(vertex) {
@@ -189,10 +194,8 @@ impl Linker<'_> {
                 && let Some(target) = self.resolve(vertex, clue)
             {
                 let is_reapplication = matches!(clue.link, Link::Reapplies(_));
-                by_rank
-                    .entry((rank, is_reapplication))
-                    .or_default()
-                    .push((target, matches!(clue.target, Target::Number { .. })));
+                let by_number = matches!(clue.target, Target::Number { .. });
+                by_rank.entry((rank, is_reapplication)).or_default().push((target, by_number));
             }
         }
         let names_ancestor =
@@ -220,8 +223,10 @@ impl Linker<'_> {
         }
     }
 
-    /// Commits with the same key are copies of the first one. That is a copy of each of them too, as when a fix of a release
-    /// goes forward, unless they call themselves backports. Two pull requests on one line are two changes.
+    /// *Twins* are commits with the same key: the same authorship, or the same `Change-Id`. Later twins are copies of the first twin.
+    ///
+    /// The first twin is also a copy of each later twin, as when a fix on `1.x` is picked to `main`, unless the later twin calls itself a
+    /// backport. But `Log in (#7)` and `Log in (#9)` on one branch are two changes.
     fn link_twins(&mut self, key: impl Fn(Vertex) -> Option<Key>) {
         let graph = self.graph;
         let mut keyed = Vec::with_capacity(graph.len());
@@ -245,7 +250,7 @@ impl Linker<'_> {
         }
     }
 
-    /// What a clue of a commit names, other than that commit.
+    /// The commit that a clue names, unless that is the commit with the clue.
     fn resolve(&self, vertex: Vertex, clue: &Clue) -> Option<Vertex> {
         let graph = self.graph;
         let found = match (clue.target, clue.link) {
@@ -253,6 +258,7 @@ impl Linker<'_> {
             (Target::Commit { bytes, digits }, _) => graph.find(ObjectId::of_shortened(bytes, digits)),
             (Target::Text(_), Link::SameChange) => None,
             (Target::Text(title), link) => {
+                // `Revert "A"` means the newest ancestor called `A` that is in force, and `Reland "A"` the newest that is not.
                 let namesakes = self.by_title.get(&title)?;
                 let older =
                     namesakes[..namesakes.partition_point(|one| *one < vertex)].iter().rev().take(NAMESAKES_MAX);
@@ -292,7 +298,7 @@ impl Linker<'_> {
     }
 }
 
-/// A commit, and those right before it that have its number, as when each commit of a rebased pull request gets a trailer.
+/// A commit, and the commits right before it that have its number, as when each commit of a rebased pull request gets a trailer.
 pub(super) fn in_a_row(graph: &Graph, numbers: &Numbers, last: Vertex) -> Vec<Vertex> {
     let own = numbers.claimed_by(graph, last).next();
     let has_its_number = |vertex: &Vertex| own.is_some() && numbers.claimed_by(graph, *vertex).next() == own;

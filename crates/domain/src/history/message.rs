@@ -7,12 +7,13 @@ use super::forms::{Form, forms};
 use super::references::{References, clip, commit, digits, number, places, split_word, strip};
 use crate::whereabouts::RepositoryName;
 
+/// The most clues that one message gives.
 const CLUES_MAX: usize = 256;
-/// So many groups at the end of a title are read.
+/// The most groups, such as `(#7)`, that are read at the end of a title.
 const GROUPS_MAX: usize = 16;
-/// So many bytes of a title are searched for references.
+/// The most bytes of a title that are searched for references.
 const TITLE_MAX: usize = 4096;
-/// A reference that begins so soon after a word for a revert is mentioned.
+/// The greatest distance in bytes from "revert" to a reference that counts as a mention.
 const NEAR: usize = 90;
 
 /// The title of a message, and its clues.
@@ -20,12 +21,14 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     let (title, body) = first_line(message);
     let mut reader = Reader { references: References(repository), clues: Vec::new() };
     let wrapper = Wrapper::of(title, reader.references);
+    // The author's title is inside the forge's words, as in `Merged PR 7: Log in`, or else begins the body.
     let text = wrapper.as_ref().map_or(title, |wrapper| wrapper.title.unwrap_or_else(|| first_line(body).0));
     let text = text.to_ascii_lowercase();
     let branch = wrapper.as_ref().map_or("", |wrapper| wrapper.branch).to_ascii_lowercase();
     let body = own_words(body);
     reader.merges(title, wrapper.as_ref(), &body);
-    let (in_text, in_branch) = (Undoing::of(&text).filter(Undoing::counts_in_title), Undoing::of(&branch));
+    let in_text = Undoing::of(&text).filter(Undoing::counts_in_title);
+    let in_branch = Undoing::of(&branch);
     reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply));
     reader.backports(&text, in_text.as_ref(), in_branch.as_ref().map_or(&branch, |undoing| undoing.before));
     reader.reverts(in_text.as_ref(), in_branch.as_ref(), &body);
@@ -45,7 +48,7 @@ pub(super) fn plain_summary(title: &str) -> &str {
     without_groups(Wrapper::of(title, References(None)).and_then(|wrapper| wrapper.title).unwrap_or(title))
 }
 
-/// Every key under which a revert could quote this title.
+/// Every key under which a revert could quote this title. `[1.2] ui: Log in (#7)` is also found without its number, its tag and its scope.
 pub(super) fn title_keys(title: &str) -> impl Iterator<Item = Key> {
     let inner = Wrapper::of(title, References(None)).and_then(|wrapper| wrapper.title);
     let mut keys = Vec::new();
@@ -73,7 +76,7 @@ pub(super) fn speaks_of_backport(title: &str) -> bool {
     forms().any(|form| matches!(form, Form::BackportWord(word) if title.contains(word)))
 }
 
-/// What a commit shares with its copies.
+/// The key that a commit shares with its copies: a cherry-pick keeps the author, the author date and the title.
 pub(super) fn authorship_key(authorship: &str, title: &str) -> Key {
     Key::of([authorship, plain_title(title)])
 }
@@ -102,7 +105,9 @@ fn without_groups(title: &str) -> &str {
     groups(title).last().map_or(title, |(rest, _)| rest)
 }
 
-/// The groups at the end, last first: what is before each, and its number. `(cherry-pick #7 for 1.2)` has none.
+/// The groups in parentheses at the end of a title, last first: the text before each group, and its number.
+///
+/// `Log in (#7) (#9)` gives `Log in (#7)` with #9, and then `Log in` with #7. The group `(cherry-pick #7 for 1.2)` has no number.
 fn groups(title: &str) -> impl Iterator<Item = (&str, Option<Target>)> {
     successors(split_group(title), |(rest, _)| split_group(rest)).take(GROUPS_MAX)
 }
@@ -124,22 +129,24 @@ fn begins_line(before: &str) -> bool {
     matches!(before.trim_end_matches([' ', '\t']).bytes().last(), None | Some(b'\n'))
 }
 
+/// Whether the last word is `this`, as before `backport` in `This backport #7 is small`.
 fn ends_with_this(before: &str) -> bool {
     before.trim_end().strip_suffix("this").is_some_and(|rest| !rest.ends_with(char::is_alphanumeric))
 }
 
-/// What follows `start` in each line that begins with it, after the length of the text before.
+/// What follows `start` in each line that begins with it, with the position of the line.
 fn lines_after<'a>(body: &'a str, start: &'a str) -> impl Iterator<Item = (usize, &'a str)> {
     places(body, start).filter(|(before, _)| begins_line(before)).map(|(before, rest)| (before.len(), rest))
 }
 
-/// The parts of a title that a forge wrote.
+/// The parts of a title that a forge wrote. `Merge pull request #9 from acme/revert-7-login` has the number #9, the branch
+/// `revert-7-login`, and no title.
 #[derive(Default)]
 struct Wrapper<'a> {
     numbers: Vec<Target>,
     title: Option<&'a str>,
     branch: &'a str,
-    /// Whether numbers at the end are something else than pull requests.
+    /// Whether numbers at the end are something else than pull requests, as the work item in `Merged PR 7: Log in (#3)`.
     ignores_groups: bool,
 }
 
@@ -153,6 +160,7 @@ impl<'a> Wrapper<'a> {
         })
     }
 
+    /// Matches a title with the pattern of a [`Form::Wrapper`].
     fn matching(pattern: &str, title: &'a str, references: References<'_>) -> Option<Self> {
         let mut parts = pattern.split('{');
         let mut rest = title.strip_prefix(parts.next()?)?;
@@ -167,12 +175,13 @@ impl<'a> Wrapper<'a> {
                     rest.len() - after.len()
                 }
                 _ if literal.is_empty() => rest.len(),
+                // The title may contain what follows it: `Merge pull request 'Fix 'a' (#3)' (#7)`.
                 "title" => rest.rfind(literal)?,
                 _ => rest.find(literal)?,
             };
             let (value, after) = rest.split_at(end);
             match name {
-                "title" | "whole title" => (wrapper.title, wrapper.ignores_groups) = (Some(value), name != "title"),
+                "title" | "whole title" => wrapper.title = Some(value),
                 "branch" => wrapper.branch = value.split(' ').next()?,
                 "numbers" => {
                     for word in value.split_whitespace().take(CLUES_MAX) {
@@ -181,6 +190,7 @@ impl<'a> Wrapper<'a> {
                 }
                 _ => {}
             }
+            wrapper.ignores_groups |= name == "whole title";
             rest = after.strip_prefix(literal)?;
         }
         rest.is_empty().then_some(wrapper)
@@ -188,15 +198,19 @@ impl<'a> Wrapper<'a> {
 }
 
 /// A title or the name of a branch, around its first word for a revert or a reapply.
+///
+/// In `ui: revert "log in"`, `before` is `ui: ` and `after` is ` "log in"`.
 struct Undoing<'a> {
     before: &'a str,
     after: &'a str,
     is_reapply: bool,
+    /// Whether a word beside it weakens it: `Partially revert`, `Do not revert`, `revert(ui, partial):`.
     is_doubtful: bool,
 }
 
 impl<'a> Undoing<'a> {
     fn of(text: &'a str) -> Option<Self> {
+        // `undocumented` begins like `undo`.
         let is_meant = |(before, _): &(&str, &str)| {
             !forms().any(|form| matches!(form, Form::OtherWord(word) if text[before.len()..].starts_with(word)))
         };
@@ -205,9 +219,12 @@ impl<'a> Undoing<'a> {
             Form::ReapplyWord(word) => Some((places(text, word).next()?, true)),
             _ => None,
         });
+        // The first word counts, and of two words at one place the longer: `revert^2` is a reapply.
         let ((before, after), is_reapply) = found.min_by_key(|((before, after), _)| (before.len(), after.len()))?;
+        // The form `back out "` ends in the quote that opens the title.
         let opens_quote = text[..text.len() - after.len()].ends_with('"');
         let after = if opens_quote { &text[text.len() - after.len() - 1..] } else { after };
+        // This drops the ending of `reverted` or `reverting`.
         let after = after.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
         let previous = before.trim_end_matches([' ', '-', '_']).rsplit([' ', '-', '_', '/', '(', '[', ':']).next();
         let last = before.rsplit(|letter: char| !letter.is_alphanumeric()).find(|word| !word.is_empty());
@@ -223,7 +240,7 @@ impl<'a> Undoing<'a> {
         Some(Self { before, after, is_reapply, is_doubtful })
     }
 
-    /// Only a `[tag]` and a `scope:` may be before a word for a reapply.
+    /// Only a `[tag]` and a `scope:` may be before a word for a reapply: `[1.2] fix(ui): Reland "A"` counts, and `Soon we reland "A"` does not.
     fn counts_in_title(&self) -> bool {
         let tagged = self.before.strip_prefix('[').and_then(|rest| rest.split_once(']'));
         let rest = tagged.map_or(self.before, |(_, rest)| rest).trim();
@@ -231,13 +248,13 @@ impl<'a> Undoing<'a> {
         !self.is_reapply || rest.is_empty() || rest.strip_suffix(':').is_some_and(is_scope)
     }
 
-    /// What follows the word, and the `(scope)!: ` of a conventional commit.
+    /// The text after the word, without the `(scope)!: ` of a conventional commit: `log in` for `revert(ui)!: log in`.
     fn rest(&self) -> &'a str {
         let scoped = self.after.strip_prefix('(').and_then(|rest| rest.split_once(':')).map(|(_, rest)| rest);
         scoped.unwrap_or(self.after).trim_start_matches(['!', ':', ']', ' '])
     }
 
-    /// What is before, inside and after the outermost quotes. A forge may have cut off the closing one.
+    /// The text before, inside and after the outermost quotes. A forge may have cut off the closing quote.
     fn quoted(&self) -> Option<(&'a str, &'a str, &'a str)> {
         let rest = self.rest();
         let other = [('\'', '\''), ('`', '`'), ('“', '”')].into_iter().find(|(open, _)| rest.starts_with(*open));
@@ -262,6 +279,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// Adds a clue for each new target. A commit's own number gives no second clue, and a doubt adds nothing to a target that is known.
     fn add(&mut self, link: Link, targets: impl IntoIterator<Item = Target>) {
         for target in targets {
             if self.clues.len() == CLUES_MAX {
@@ -279,9 +297,11 @@ impl Reader<'_> {
         }
     }
 
+    /// Reads the numbers that the commit gives as its own: from a wrapper, the end of the title, or a trailer.
     fn merges(&mut self, title: &str, wrapper: Option<&Wrapper<'_>>, body: &str) {
         self.add(Link::Merges, wrapper.iter().flat_map(|wrapper| wrapper.numbers.iter().copied()));
         if !wrapper.is_some_and(|wrapper| wrapper.ignores_groups) {
+            // `Log in (#7) (#9)` merges #9, and follows #7.
             for (place, (_, number)) in groups(title).enumerate() {
                 self.add(if place == 0 && self.clues.is_empty() { Link::Merges } else { Link::Follows }, number);
             }
@@ -296,6 +316,8 @@ impl Reader<'_> {
                 trailers.extend(target.filter(|target| sign_of(*target).is_some()).map(|target| (place, target)));
             }
         }
+        // A backport keeps the trailer of its original, and adds its own: `PR-URL: #7`, then `Backport-PR-URL: #9`. If the title has
+        // a number with the same sign already, as `Log in (#9)`, even the last trailer names the original.
         trailers.sort_unstable_by_key(|(place, _)| *place);
         if let Some((_, last)) = trailers.pop() {
             let is_taken = self.clues.iter().any(|it| it.link == Link::Merges && sign_of(it.target) == sign_of(last));
@@ -304,12 +326,14 @@ impl Reader<'_> {
         self.add(Link::Backports, trailers.into_iter().map(|(_, target)| target));
     }
 
+    /// The original of a backport is named by its number, and the original of a copy by its id.
     fn add_origins(&mut self, targets: Vec<Target>) {
         for target in targets {
             self.add(if sign_of(target).is_some() { Link::Backports } else { Link::Copies }, [target]);
         }
     }
 
+    /// Reads the originals that the body names: `(cherry picked from commit 4f1c2e9)`, `Backport of #7`, or a `Change-Id`.
     fn copies(&mut self, body: &str, is_revert: bool) {
         for form in forms() {
             match form {
@@ -319,7 +343,9 @@ impl Reader<'_> {
                         self.add(Link::Copies, commit(word).filter(|_| rest.starts_with(end)));
                     }
                 }
+                // A revert may say `The backport of #7 broke the build`.
                 Form::Origin(start) | Form::BareOrigin(start) if !is_revert => {
+                    // `Backport #7` counts, and `We cannot backport #7` does not.
                     let is_anywhere = matches!(form, Form::Origin(_));
                     let counts = |before| is_anywhere || begins_line(before) || ends_with_this(before);
                     for (_, rest) in places(body, start).filter(|(before, _)| counts(before)).take(CLUES_MAX) {
@@ -335,13 +361,15 @@ impl Reader<'_> {
         }
     }
 
+    /// Reads the originals that the title or the merged branch names: `Log in (cherry-pick #7 for 1.2)`, `cherry-pick-4f1c2e9`.
     fn backports(&mut self, title: &str, undoing: Option<&Undoing<'_>>, branch: &str) {
         let texts = undoing.map_or([title, "", ""], |undoing| {
             let [before, after] = undoing.outside_quotes();
             // `Revert the backport of #7` is no backport.
             [undoing.before, before.find('(').map_or("", |place| &before[place..]), after]
         });
-        let (mut direct, mut in_title, mut in_branch) = (Vec::new(), false, false);
+        let mut direct = Vec::new();
+        let (mut in_title, mut in_branch) = (false, false);
         for form in forms() {
             let Form::BackportWord(word) = form else { continue };
             for (text, is_title) in texts.into_iter().map(|text| (text, true)).chain([(branch, false)]) {
@@ -353,10 +381,12 @@ impl Reader<'_> {
                 }
             }
         }
+        // In `mergify/bp/1.2/pr-7`, the number does not follow the word directly.
         if in_branch {
             let numbers = places(branch, "pr-").take(CLUES_MAX).filter_map(|(_, rest)| digits(rest));
             direct.extend(numbers.map(|(value, _)| number(value, Sign::Bare)));
         }
+        // Nor does it in `[backport 1.2] Log in, from #7`. Then every number in the title counts.
         if in_title && direct.is_empty() && undoing.is_none() {
             direct = self.references.within(title, TITLE_MAX);
             direct.retain(|target| sign_of(*target).is_some());
@@ -364,9 +394,11 @@ impl Reader<'_> {
         self.add_origins(direct);
     }
 
+    /// Reads the targets of a revert or a reapplication, if the title or the merged branch has a word for it. [`Rank`] has examples.
     fn reverts(&mut self, title: Option<&Undoing<'_>>, branch: Option<&Undoing<'_>>, body: &str) {
         let Some(first) = title.or(branch) else { return };
         let references = self.references;
+        // `Partially revert "A"` gives only doubts, and `Partially reland "A"` gives nothing.
         let mut add = |link: Link, targets: Vec<Target>| match link {
             _ if !first.is_doubtful => self.add(link, targets),
             Link::Reverts(_) => self.add(Link::MayRevert, targets),
@@ -382,13 +414,16 @@ impl Reader<'_> {
         }
         if let Some(title) = title {
             let text = |text: &str| Vec::from_iter((!text.is_empty()).then(|| Target::Text(Key::of([text]))));
-            let (rest, quoted) = (title.rest(), title.quoted());
+            let rest = title.rest();
+            let quoted = title.quoted();
             if let Some((_, inside, _)) = quoted {
                 add(title.link(Rank::QuotedTitle), text(inside.trim()));
                 add(title.link(Rank::QuotedNumber), Vec::from_iter(own_number(inside, references)));
             }
             add(title.link(Rank::Reference), references.leading(without_groups(rest), false));
+            // In `revert: Add a "Save" button`, the quotes belong to the reverted title.
             if quoted.is_none_or(|(before, ..)| !before.is_empty()) {
+                // Of two groups, as in `revert: Log in (#7) (#9)`, the last is the revert's own number.
                 let shorter = groups(rest).next().filter(|_| groups(rest).nth(1).is_some());
                 add(title.link(Rank::Title), text(shorter.map_or(rest, |(rest, _)| rest)));
                 if without_groups(rest) != rest {
@@ -409,13 +444,14 @@ impl Reader<'_> {
         }
     }
 
+    /// Reads the references near "revert" in any body. `This reverts commit 4f1c2e9, which broke #7` may revert the commit, and mentions #7.
     fn doubts(&mut self, title_of_revert: Option<&str>, body: &str) {
         let rests = places(body, "revert").take(CLUES_MAX).map(|(_, rest)| split_word(rest).1).collect::<Vec<_>>();
         for rest in &rests {
             self.add(Link::MayRevert, self.references.leading(rest, false));
         }
         for rest in rests {
-            // After this word, git names the parent that stays.
+            // In the revert of a merge, `reversing changes made to 9a9a9a9` names the parent that stays.
             let end = clip(rest, NEAR).find("reversing").unwrap_or(NEAR);
             self.add(Link::Mentions, self.references.within(rest, end));
         }
@@ -425,7 +461,7 @@ impl Reader<'_> {
     }
 }
 
-/// The number that a quoted title had as its own.
+/// The number that a quoted title had as its own: #7 for `Log in (#7)`, and for `Merge pull request #7 from acme/login`.
 fn own_number(title: &str, references: References<'_>) -> Option<Target> {
     // The patterns begin with a capital, which the quote has lost.
     let in_wrapper = forms().find_map(|form| match form {

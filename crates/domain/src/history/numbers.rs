@@ -7,7 +7,7 @@ use super::clue::{Link, Number, RepositoryHash, Sign, Target};
 use super::graph::{Graph, Vertex};
 use super::message::plain_title;
 
-/// A name in so many trailers is no stray one.
+/// The fewest trailers that make another name an alias of the repository. Fewer may be mistakes.
 const TRAILERS_OF_AN_ALIAS_MIN: usize = 20;
 
 #[derive(Default)]
@@ -16,18 +16,22 @@ pub(super) struct Numbers {
     claims: Vec<(Number, Vertex)>,
     /// Other names of the repository, as before a rename or at a mirror.
     aliases: BTreeSet<RepositoryHash>,
-    /// By vertex.
+    /// The standing of each vertex.
     standings: Vec<Standing>,
 }
 
-/// Of several commits with one number, that with the highest standing has merged it.
+/// Of several commits with one number, the commit with the highest standing has merged it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
     /// It came with the history of another repository, and has its numbers.
     Imported,
+    /// Only a tag, or a merge outside the default branch, leads to it.
     Elsewhere,
+    /// A merge has brought it into the default branch.
     InsideMerge,
+    /// It is on the first-parent line of another branch, as a backport on `1.x` is.
     OnBranch,
+    /// It is on the first-parent line of the default branch.
     OnTrunk,
 }
 
@@ -44,7 +48,7 @@ impl Numbers {
         numbers
     }
 
-    /// The number in a target, unless it is one of another repository.
+    /// The number in a target, unless it belongs to another repository.
     pub(super) fn own(&self, target: Target) -> Option<Number> {
         let Target::Number { number, other_repository } = target else { return None };
         other_repository.is_none_or(|hash| self.aliases.contains(&hash)).then_some(number)
@@ -58,7 +62,9 @@ impl Numbers {
         self.standings[vertex.index()] == Standing::Imported
     }
 
-    /// Among equals the newest counts, as older ones are of the project that was forked. If it was merged again, the first time counts.
+    /// The commit that has merged a number. `!7` goes before `#7`, then the standing decides, and then a revert loses.
+    ///
+    /// Among equals the newest commit counts, since a fork counts from #1 again. If the same title was merged twice, the first merge counts.
     pub(super) fn merge_of(&self, graph: &Graph, wanted: Number) -> Option<Vertex> {
         let from = self.claims.partition_point(|(number, _)| number.value < wanted.value);
         let claims = self.claims[from..].iter().take_while(|(number, _)| number.value == wanted.value);
@@ -73,7 +79,8 @@ impl Numbers {
     }
 }
 
-/// A security fork has numbers of its own, and few trailers. So another name counts if it has a tenth of them.
+/// The other names of the repository. After a rename, many trailers on the trunk name `acme/old-name`. A security fork such as
+/// `acme/web-private` has numbers of its own, and few trailers. So another name counts if it has a tenth of all merges.
 fn aliases(graph: &Graph) -> BTreeSet<RepositoryHash> {
     let mut counts = BTreeMap::<Option<RepositoryHash>, usize>::new();
     for clue in graph.vertices().filter(|vertex| graph.is_on_trunk(*vertex)).flat_map(|vertex| graph.clues(vertex)) {

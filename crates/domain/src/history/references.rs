@@ -17,8 +17,9 @@ const URL_PARTS: [(&str, Sign); 7] = [
     ("/pull-requests/", Sign::Hash),
     ("/pullrequest/", Sign::Hash),
 ];
-/// After these, digits are a number even without a sign.
+/// After these words, digits are a number even without a sign.
 const NOUNS: [&str; 8] = ["pr", "prs", "cl", "cls", "mr", "mrs", "request", "requests"];
+/// Words that may stand before and between references, as in `the commits 4f1c2e9 and 9a0b7c1`.
 const FILLERS: [&str; 9] = ["of", "and", "the", "commit", "commits", "change", "changes", "pull", "merge"];
 
 /// Reads references as the followed repository means them.
@@ -46,7 +47,9 @@ impl References<'_> {
         (path.is_empty() || is_path).then(|| (self.in_repository(path, value, sign), rest))
     }
 
-    /// The references with which the text begins. With `is_bare`, the first one needs neither a sign nor a noun.
+    /// The references with which the text begins. With `is_bare`, the first reference needs neither a sign nor a noun.
+    ///
+    /// `of #7 and pr 8 on 1.2` gives #7 and 8. With `is_bare`, `-7-login` gives 7.
     pub(super) fn leading(self, mut text: &str, mut is_bare: bool) -> Vec<Target> {
         let mut found = Vec::new();
         for _ in 0..WORDS_MAX {
@@ -54,7 +57,7 @@ impl References<'_> {
             let start = clip(text, LENGTH_MAX);
             let (gap, next) = text.split_at(start.len() - start.trim_start_matches(is_gap).len());
             let (word, rest) = split_word(next);
-            // What follows a reference in the name of a branch, or on the next line, is something else.
+            // What follows a reference in the name of a branch, or on the next line, is something else: `revert-8-backport-7` names 8.
             let goes_on = found.is_empty() || !gap.contains(['-', '_', '/', '\n', '(', '[']);
             text = if let Some((target, rest)) = self.marked(next).filter(|_| goes_on || gap == "-") {
                 found.push(target);
@@ -68,6 +71,7 @@ impl References<'_> {
             } else if FILLERS.contains(&word) {
                 rest
             } else {
+                // `12345678` can be an id or a number, so it gives both.
                 let id = commit(word);
                 let bare = digits(next).filter(|_| (is_bare || id.is_some()) && !is_version(word, rest));
                 let bare = bare.filter(|_| !is_count(word, rest));
@@ -81,7 +85,7 @@ impl References<'_> {
         found
     }
 
-    /// The marked numbers and the ids that begin in the first `length` bytes.
+    /// The marked numbers and the ids that begin in the first `length` bytes: `a, from #7 and pr 8` gives #7 and 8.
     pub(super) fn within(self, text: &str, length: usize) -> Vec<Target> {
         let (mut found, mut rest) = (Vec::new(), text);
         while let Some(first) = rest.chars().next().filter(|_| text.len() - rest.len() < length) {
@@ -101,6 +105,7 @@ impl References<'_> {
         found
     }
 
+    /// Reads a URL without its scheme: `github.com/acme/web/pull/7`, `go.dev/cl/7`, or `github.com/acme/web/commit/4f1c2e9`.
     fn url(self, address: &str) -> Option<Target> {
         let (_, path) = address.split_once('/')?;
         // Gerrit's short links name no repository.
@@ -113,6 +118,7 @@ impl References<'_> {
         }
         URL_PARTS.iter().find_map(|&(part, sign)| {
             let (path, rest) = path.split_once(part)?;
+            // Gerrit has `c/acme/web/+/7`, and Bitbucket Server has `projects/acme/repos/web/pull-requests/7`.
             let path = match (part, path.strip_prefix("projects/")) {
                 ("/+/", _) => path.split_once("/c/").map_or(path.strip_prefix("c/").unwrap_or(path), |it| it.1).into(),
                 ("/pull-requests/", Some(path)) => path.replace("/repos/", "/"),
@@ -129,6 +135,7 @@ impl References<'_> {
         let named = RepositoryName::new(path);
         let ends_with =
             |long: &RepositoryName, word: &RepositoryName| long.as_str().rsplit('/').next() == Some(word.as_str());
+        // A single word, as in `web`, matches the last part of the other name.
         let is_own = self.0.is_some_and(|own| named.may_mean(own) || ends_with(&named, own) || ends_with(own, &named));
         let other_repository = (!is_own).then(|| RepositoryHash::of(&named));
         Target::Number { number: Number { value, sign }, other_repository }
@@ -178,7 +185,7 @@ fn noun(text: &str) -> Option<&str> {
     NOUNS.contains(&letters).then_some(rest)
 }
 
-/// `3.1`, `3.x`, and `18-11` in the name of a branch.
+/// Whether digits begin a version: `3.1`, `3.x`, and `18-11` in the name of a branch.
 fn is_version(word: &str, rest: &str) -> bool {
     let is_minor =
         |(minor, rest): (&str, &str)| minor.len() <= 2 && minor.parse::<u8>().is_ok() && !rest.starts_with('.');
@@ -186,7 +193,7 @@ fn is_version(word: &str, rest: &str) -> bool {
         || word.len() <= 2 && rest.strip_prefix(['-', '_']).map(split_word).is_some_and(is_minor)
 }
 
-/// `Backport 3 fixes`.
+/// Whether digits count something: `Backport 3 fixes`.
 fn is_count(word: &str, rest: &str) -> bool {
     let next = rest.strip_prefix(' ').map_or("", |rest| split_word(rest).0);
     word.len() <= 2 && next.ends_with('s')

@@ -11,7 +11,7 @@ use super::version::{Version, has_version};
 /// The most releases that are shown as having a change.
 const SHOWN_MAX: usize = 5;
 
-/// A tag that has a change, or a later one of its line that reverts it.
+/// A tag that has a change, or a later tag of its line that reverts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Release<'a> {
     pub tag: &'a str,
@@ -22,7 +22,7 @@ pub struct Release<'a> {
 
 #[derive(Default)]
 pub(super) struct Releases {
-    /// Those of each prefix from old to new. Plain versions are first, and then the prefix with the most tags.
+    /// The tags of each prefix from old to new. Plain versions are first, and then the prefix with the most tags.
     series: Vec<Vec<Tag>>,
     /// The best name for a commit, as indexes into `series`.
     names: BTreeMap<Vertex, (usize, usize)>,
@@ -63,11 +63,15 @@ impl Releases {
         self.names.get(&commit).map(|(index, place)| self.series[*index][*place].name.as_str())
     }
 
-    /// Of each prefix, the lowest version that has the change itself, and then the first of each line that has a copy.
+    /// Of each prefix, the lowest version that has the change itself, and then the first version of each line that has a copy.
+    ///
+    /// A change in `v2.1.0` with a backport in `v2.0.3` shows these two tags, and neither `v2.2.0` nor `v2.0.4`. A tag that reverts the
+    /// change directly follows the release of its line, which clients rely on. Pre-releases count only while no release has the change.
     pub(super) fn of(&self, containment: &Containment) -> Vec<Release<'_>> {
         let has_it = |tag: &&Tag| containment.at(tag.commit).presence == Presence::Present;
         let is_released = self.series.iter().flatten().filter(has_it).any(|tag| tag.version.is_final);
-        let (mut shown, mut commits) = (Vec::new(), BTreeSet::new());
+        let mut shown = Vec::new();
+        let mut commits = BTreeSet::new();
         for tags in &self.series {
             let counted = || tags.iter().filter(|tag| tag.version.is_final == is_released);
             let (mut own, mut copies): (Vec<_>, Vec<_>) =
@@ -84,7 +88,7 @@ impl Releases {
                     counted().filter(|tag| tag.version.line() == first.version.line() && tag.version > first.version);
                 later.rev().take_while(|tag| containment.at(tag.commit).presence == Presence::Reverted).last()
             };
-            // A later line may keep what the first one has reverted.
+            // A later line may keep what the first line has reverted: `v2.2.0` is shown too if `v2.1.1` reverts the change.
             let lasting =
                 own.iter().skip(1).find(|tag| reverting(tag).is_none()).filter(|_| reverting(own[0]).is_some());
             for first in own.first().into_iter().chain(lasting).chain(copies).copied() {

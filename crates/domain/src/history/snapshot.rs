@@ -26,7 +26,7 @@ pub struct History {
     default_branch: Option<String>,
     branches: BTreeMap<String, Vertex>,
     tags: BTreeMap<String, Vertex>,
-    /// By the ids of annotated tags.
+    /// The commits of annotated tags, by the ids of the tags.
     annotated: BTreeMap<String, Vertex>,
     /// The heads of queues that no ref leads to.
     loose_heads: Vec<CommitId>,
@@ -58,7 +58,7 @@ impl History {
         }
     }
 
-    /// Whether it has the same commits as one that is made with these heads.
+    /// Whether it has the same commits as a history that is made with these heads.
     pub fn covers(&self, queue_heads: &[CommitId]) -> bool {
         queue_heads.iter().all(|head| self.graph.vertex_of(head).is_some())
             && self.loose_heads.iter().all(|head| queue_heads.contains(head))
@@ -99,7 +99,7 @@ impl History {
         (digits.len() >= 7 && id.starts_with(digits)).then(|| self.id(*commit))
     }
 
-    /// The commit that these digits name: by its id if exactly one begins so, or else by the id or the name of a tag.
+    /// The commit that these digits name: by its id if exactly one id begins so, or else by the id or the name of a tag.
     pub fn find(&self, digits: &str) -> Option<Vertex> {
         let of_tag = || self.graph.vertex_of(&self.annotated(digits).or_else(|| self.tagged(digits))?);
         self.graph.find(ObjectId::parse(digits)?).or_else(of_tag)
@@ -186,7 +186,7 @@ impl History {
         Containment::new(&self.graph, &self.links, &self.commits_of(merge, Some(number)))
     }
 
-    /// A commit, or with a number the whole pull request that it has merged.
+    /// The commits of a change: of a single commit, or with a number of the whole pull request that the commit has merged.
     pub(super) fn commits_of(&self, merge: Vertex, number: Option<Number>) -> ChangeCommits {
         let Self { graph, numbers, links, .. } = self;
         let Some(number) = number else {
@@ -206,7 +206,7 @@ impl History {
     }
 }
 
-/// In a clone, the branch of `origin` counts unless the local one is ahead of it.
+/// In a clone, the branch of `origin` counts unless the local branch is ahead of it.
 fn branches(graph: &Graph, refs: &Refs) -> BTreeMap<String, Vertex> {
     let mut branches = BTreeMap::new();
     for (name, head) in refs.origin_branches.iter().chain(&refs.branches) {

@@ -1,6 +1,6 @@
 //! The versions in the names of tags, and their order.
 
-/// A suffix that begins with one of these marks no pre-release.
+/// A suffix that begins with one of these words marks no pre-release, as in `4.1.9.Final`.
 const FINAL_WORDS: [&str; 8] = ["final", "release", "ga", "post", "patch", "lts", "ee", "ce"];
 
 /// Versions of one prefix are ordered from old to new.
@@ -8,7 +8,7 @@ const FINAL_WORDS: [&str; 8] = ["final", "release", "ga", "post", "patch", "lts"
 pub(super) struct Version {
     /// What stands before the numbers, without a `v`: `tokio-util-`.
     pub(super) prefix: String,
-    /// Without zeros at the end.
+    /// The numbers without zeros at the end, so that `1.2` equals `1.2.0`.
     numbers: Vec<u64>,
     pub(super) is_final: bool,
     /// Its words and numbers, so that `rc10` follows `rc9`.

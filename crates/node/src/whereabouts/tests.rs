@@ -1,4 +1,4 @@
-//! Random histories of all products: after each step, the answer is the one that the raw events give.
+//! Random histories of all products: after each step, the answer equals the answer from the raw events.
 
 mod history;
 mod oracle;
@@ -45,7 +45,7 @@ async fn check(operations: Vec<Operation>) -> Result<(), TestCaseError> {
             prop_assert_eq!(Summary::of(by_name.as_ref()), Summary::of(answer.as_ref()));
         }
     }
-    // A node that has just started answers like one that has followed every step.
+    // A node that has just started answers like a node that has followed every step.
     for url in PULL_REQUESTS.map(url_of) {
         prop_assert_eq!(
             history.ask(&Indexes::default(), url.as_str()).await,

@@ -18,7 +18,8 @@ pub(super) struct Validation {
     pub(super) warning: Option<String>,
 }
 
-/// Of the commits from a position on: the earliest green commit, else the newest red commit, else the next commit that will get a verdict, else the head.
+/// Of the commits from a position on: the earliest green commit, else the newest red commit, else the next commit that will get a
+/// verdict, else the head.
 pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<Option<Validation>, LedgerError> {
     let state = verdicts.state;
     let warning = verdicts.warning();

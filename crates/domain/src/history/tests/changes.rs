@@ -7,6 +7,40 @@ use crate::ledger::validation::{Commit, Label};
 use crate::timestamp::UnixNanos;
 
 #[test]
+fn the_drawing_in_the_module_containment_is_right() {
+    let mut repository = Repository::new();
+    let (a, p, q) = (0, 1, 2);
+    let merge = repository.pull_request(7, &["Add a form", "Check passwords"]);
+    let [b, c] = ["b", "c"].map(|title| repository.commit("main", title));
+    let revert = repository.revert("main", merge);
+    let d = repository.commit("main", "d");
+    repository.branch("docs", a);
+    let e = repository.commit("docs", "e");
+    let f = repository.merge("docs", &[b], "f");
+    repository.branch("1.x", a);
+    let copy_of_p = repository.pick("1.x", p);
+    let x = repository.commit("1.x", "x");
+    let copy_of_q = repository.pick("1.x", q);
+    let merges = [("with-docs", f), ("with-1.x", copy_of_q)].map(|(branch, other)| {
+        repository.branch(branch, d);
+        repository.merge(branch, &[other], "Merge")
+    });
+    let history = repository.history();
+    let containment = follow(&history, 7);
+    assert_eq!(presences(&history, &containment, [a, p, e]), [Absent; 3]);
+    assert_eq!(presences(&history, &containment, [q, merge, b, c, f, copy_of_q]), [Present; 6]);
+    assert_eq!(presences(&history, &containment, [revert, d]), [Reverted; 2]);
+    assert_eq!(presences(&history, &containment, merges), [Reverted, Present]);
+    for partly in [copy_of_p, x].map(|commit| status(&history, &containment, commit)) {
+        assert_eq!((partly.presence, partly.doubt), (Absent, Some(Doubt::PartlyCopied(vertex(&history, copy_of_p)))));
+    }
+    for (head, expected) in [(d, &[merge, revert][..]), (f, &[f]), (copy_of_q, &[copy_of_q])] {
+        let turns = containment.turns(vertex(&history, head)).into_iter().map(|(at, _)| at);
+        assert!(turns.eq(expected.iter().map(|commit| vertex(&history, *commit))), "{head}");
+    }
+}
+
+#[test]
 fn an_octopus_merge_brings_in_all_its_branches_and_its_revert_takes_them_out() {
     let mut repository = Repository::new();
     let sides = ["a", "b", "c"].map(|branch| {
