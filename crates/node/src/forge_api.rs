@@ -1,14 +1,18 @@
-//! The HTTP client for the APIs of all forges.
+//! Calls the APIs of GitHub, GitLab and Gitea, for pollers, comments and the runner for GitHub Actions.
 //!
-//! `api` sends a request to an `address`, `response_class` reads the response, and `rate_limit` tracks pauses. `rate_limited` combines
-//! them for pollers. The runner for GitHub Actions combines them in its own way.
+//! A rate limit belongs to a token. So all users of a token share one `account`, which has the connection and the `rate_limit`.
+//!
+//! - `client` sends the requests of an account, and follows redirects within its `address`.
+//! - `response_class` says what a response means, `poll_error` explains a failure, and `link_header` finds the next page.
+//! - `forge` has the kinds of forges, `options` the connection of a repository, and `metrics` the counters of requests to GitHub.
 
+pub(crate) mod account;
 pub(crate) mod address;
-pub(crate) mod api;
+pub(crate) mod client;
 pub(crate) mod forge;
 pub(crate) mod link_header;
 pub(crate) mod metrics;
 pub(crate) mod options;
-pub(crate) mod rate_limit;
-pub(crate) mod rate_limited;
-pub(crate) mod response_class;
+pub(crate) mod poll_error;
+mod rate_limit;
+mod response_class;

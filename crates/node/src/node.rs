@@ -125,7 +125,7 @@ impl Node {
         });
         start_reports(&mut background, &app, platform.github.as_ref());
         start_announcements(&mut background, &app, &validation.webhooks, platform.github.as_ref());
-        start_forges(&mut background, &app, identity.node, platform.github);
+        start_forges(&mut background, &app, platform.github.as_ref());
         let api = routes::api(routes::ROUTES.router.clone(), app.clone(), &options.cors_origins, random.draw());
         if let Some(cluster) = &cluster {
             background.spawn(api.clone().serve_handed_on(cluster.take_handed_on()));

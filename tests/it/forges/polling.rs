@@ -67,7 +67,7 @@ fn a_redirect_is_followed_only_within_the_api() {
 }
 
 #[test]
-fn pull_requests_are_left_to_the_poller_of_github_tokens() {
+fn pull_requests_of_a_listed_repository_are_polled_only_with_github_tokens() {
     let mut team = team();
     let settings = format!(
         "github_tokens = 'acme:{TOKEN}'\ngithub_repositories = 'acme:acme/*'\ngithub_api = '{}'\ngithub_poll_s = 3600\n",

@@ -22,18 +22,20 @@ use super::commenter::{Commenter, Writes};
 use super::rollout::Context;
 use super::webhook_event;
 use crate::environments::order::short_name;
+use crate::forge_api::account::Account;
+use crate::forge_api::client::Client;
 use crate::forges::comments::Comments;
 use crate::http::app::App;
-use crate::http::remote_server::Dialer;
+use crate::tasks::leader::while_leading;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
-/// How often an announcer looks for new events, and whether its node leads.
+/// How often an announcer looks for new events.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// The pause after the ledger has failed.
 const RESTART_PAUSE: Duration = Duration::from_secs(2);
 
-/// The events and the bytes that are read before other tasks run.
+/// The most events, and the most bytes, that are read before other tasks run.
 const PAGE_MAX: (usize, usize) = (1_000, 1 << 20);
 
 /// A cursor is stored after this many events without a deployment, so that the next leader need not read them again.
@@ -53,7 +55,7 @@ enum Audience {
     Webhook(Arc<Webhook>),
 }
 
-/// The announcer starts again from its stored cursor.
+/// After such an error, the announcer starts again from its stored cursor.
 #[derive(Debug, Error)]
 enum FollowError {
     #[error("cannot read the ledger: {0}")]
@@ -62,12 +64,12 @@ enum FollowError {
     Submit(#[from] SubmitError),
 }
 
-/// One for each repository with `comment`, and one for each tenant of a webhook that asks for deployments.
+/// An announcer for each repository with `comment`, and one for each tenant of a webhook that asks for deployments.
 pub(crate) fn announcers(
     app: &App,
     ledger: &Consensus,
     webhooks: &[Arc<Webhook>],
-    dialer: impl Fn() -> Dialer,
+    client_of: impl Fn(&TenantId, &Account) -> Client,
 ) -> Vec<Announcer> {
     let new = |tenant: &TenantId, name: String, audience| {
         let health = app.sources.get(tenant, SourceKind::Announcer, &name);
@@ -81,7 +83,7 @@ pub(crate) fn announcers(
             continue;
         };
         let tenant = &repository.settings.tenant;
-        let forge = Comments::new(app, tenant, options.clone(), dialer());
+        let forge = Comments::new(options.clone(), client_of(tenant, &options.account));
         let commenter = Commenter::new(Arc::clone(repository), forge);
         let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
         announcers.extend(new(tenant, name, Audience::PullRequests(Box::new(commenter))));
@@ -97,27 +99,24 @@ pub(crate) fn announcers(
 
 impl Announcer {
     /// Runs for ever.
-    pub(crate) async fn run(mut self) {
-        let ledger = self.context.ledger.clone();
+    pub(crate) async fn run(&self) {
+        while_leading(&self.context.ledger, || self.follow_with_restarts()).await;
+    }
+
+    async fn follow_with_restarts(&self) {
         loop {
-            // Leadership comes first: a node that does not lead must not begin to announce.
-            let pause = tokio::select! {
-                biased;
-                () = while_leading(&ledger) => LOOK_EVERY,
-                Err(error) = self.follow() => {
-                    self.context.health.failed(error);
-                    RESTART_PAUSE
-                }
-            };
-            sleep(pause).await;
+            let Err(error) = self.follow().await;
+            self.context.health.failed(error);
+            sleep(RESTART_PAUSE).await;
         }
     }
 
-    async fn follow(&mut self) -> Result<Infallible, FollowError> {
-        let (ledger, tenant) = (self.context.ledger.clone(), self.context.tenant.clone());
+    async fn follow(&self) -> Result<Infallible, FollowError> {
+        let Context { ledger, tenant, .. } = &self.context;
         if !ledger.members_speak(HAS_REPORTS) {
             return Err(SubmitError::UpgradeNeeded.into());
         }
+        // After a failure, a cursor may have been stored without an answer.
         ledger.catch_up_with_latest().await?;
         let mut cursor = self.cursor().await?;
         let mut read_up_to = cursor.up_to;
@@ -125,7 +124,7 @@ impl Announcer {
         loop {
             let page = ledger
                 .ledger()
-                .events(&tenant, read_up_to, PAGE_MAX, |event| event.kind.subject_kind == "environment")?;
+                .events(tenant, read_up_to, PAGE_MAX, |event| event.kind.subject_kind == "environment")?;
             for event in page.events {
                 if let EventBody::Environments(body) = event.event().map_err(LedgerError::from)?.body
                     && let Some(environment) = body.deployed()
@@ -147,7 +146,7 @@ impl Announcer {
     }
 
     /// A new consumer begins at the start of this node, as a deployment can arrive before its cursor is stored.
-    async fn cursor(&mut self) -> Result<Cursor, FollowError> {
+    async fn cursor(&self) -> Result<Cursor, FollowError> {
         let Context { ledger, tenant, consumer, .. } = &self.context;
         if let Some(stored) = consumer.cursor(&ledger.ledger().tenant(tenant))? {
             return Ok(stored);
@@ -162,14 +161,14 @@ impl Announcer {
     }
 
     /// Returns what to store, or `None` if the deployment does not concern this consumer.
-    async fn announce(&mut self, environment: &Environment, cursor: Cursor) -> Result<Option<Advance>, LedgerError> {
+    async fn announce(&self, environment: &Environment, cursor: Cursor) -> Result<Option<Advance>, LedgerError> {
         let (context, deployment) = (&self.context, &environment.current);
         if context.environments()?.is_hidden(environment)? {
             return Ok(None);
         }
         let is_news =
             deployment.deployed_at >= cursor.since && context.ledger.now().since(deployment.deployed_at) < NEWS_AGE_MAX;
-        let rollout = match &mut self.audience {
+        let rollout = match &self.audience {
             Audience::PullRequests(commenter) => {
                 let name = short_name(environment).unwrap_or_else(|| environment.name.clone());
                 if !commenter.lists(&name) {
@@ -196,18 +195,11 @@ impl Announcer {
         Ok(Some(Advance { cursor, baseline }))
     }
 
-    async fn store(&mut self, advance: Advance) -> Result<Cursor, SubmitError> {
+    async fn store(&self, advance: Advance) -> Result<Cursor, SubmitError> {
         let Context { ledger, tenant, .. } = &self.context;
         let actor = Actor::parse("announcer").expect("it has no control characters");
         let body = CommandBody::Announcements(advance.clone());
         ledger.submit(Command { tenant: tenant.clone(), actor, id: ledger.draw_command_id(), body }).await?;
         Ok(advance.cursor)
-    }
-}
-
-async fn while_leading(ledger: &Consensus) {
-    let term = ledger.term();
-    while ledger.leads() && ledger.term() == term {
-        sleep(LOOK_EVERY).await;
     }
 }

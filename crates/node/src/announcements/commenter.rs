@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use plimsoll_domain::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
@@ -15,8 +15,7 @@ use tokio::time::sleep;
 
 use super::comment::{self, Listed};
 use super::rollout::{Context, Rollout};
-use crate::forge_api::rate_limit::backoff;
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::{PollError, RETRY};
 use crate::forges::comments::{Comments, IfMissing};
 use crate::repositories::followed::Followed;
 use crate::whereabouts::comparison::{CompareError, Comparer};
@@ -32,7 +31,7 @@ pub(super) struct Commenter {
     pub(super) repository: Arc<Followed>,
     forge: Comments,
     /// The pull requests that were given up, with their merges. Their comments may be untrue, so each later deployment tries them once.
-    overdue: BTreeMap<Number, CommitId>,
+    overdue: Mutex<BTreeMap<Number, CommitId>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,10 +50,10 @@ struct Pending {
 /// Why a pass has left pull requests pending.
 #[derive(Debug, Error)]
 enum PassError {
-    /// It is retried until it works.
+    /// An error of the token or the forge. The pass is retried until it works.
     #[error("cannot write comments: {0}")]
     Forge(#[from] PollError),
-    /// The last one that has failed. All were tried.
+    /// All pull requests were tried, and this is the last one that has failed.
     #[error("cannot comment on {0}: {1}")]
     PullRequest(Number, PollError),
     #[error(transparent)]
@@ -63,7 +62,7 @@ enum PassError {
 
 impl Commenter {
     pub(super) const fn new(repository: Arc<Followed>, forge: Comments) -> Self {
-        Self { repository, forge, overdue: BTreeMap::new() }
+        Self { repository, forge, overdue: Mutex::new(BTreeMap::new()) }
     }
 
     pub(super) fn lists(&self, environment: &EnvironmentName) -> bool {
@@ -71,7 +70,7 @@ impl Commenter {
     }
 
     pub(super) async fn announce(
-        &mut self,
+        &self,
         context: &Context,
         rollout: &Rollout,
         writes: Writes,
@@ -96,7 +95,7 @@ impl Commenter {
             match error {
                 PassError::Ledger(error) => return Err(error),
                 PassError::Forge(PollError::Limited(wait)) => sleep(wait).await,
-                PassError::Forge(_) => sleep(backoff(failures)).await,
+                PassError::Forge(_) => sleep(RETRY.after(failures)).await,
                 PassError::PullRequest(..) => {
                     tries += 1;
                     if tries == TRIES_MAX {
@@ -104,7 +103,7 @@ impl Commenter {
                         self.postpone(&rollout.comparer, &pending);
                         return Ok(());
                     }
-                    sleep(backoff(tries)).await;
+                    sleep(RETRY.after(tries)).await;
                 }
             }
         }
@@ -115,29 +114,28 @@ impl Commenter {
         Ok(())
     }
 
-    fn postpone(&mut self, comparer: &Comparer, pending: &[Pending]) {
-        self.overdue.extend(pending.iter().map(|one| (one.number, comparer.history.id(one.change.commit))));
+    fn overdue(&self) -> MutexGuard<'_, BTreeMap<Number, CommitId>> {
+        self.overdue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn retry_overdue(&mut self, context: &Context, comparer: &Comparer) -> Result<(), PassError> {
+    fn postpone(&self, comparer: &Comparer, pending: &[Pending]) {
+        self.overdue().extend(pending.iter().map(|one| (one.number, comparer.history.id(one.change.commit))));
+    }
+
+    async fn retry_overdue(&self, context: &Context, comparer: &Comparer) -> Result<(), PassError> {
         let edit = |(number, merge): (&Number, &CommitId)| {
             let change = Change { commit: comparer.history.find(merge.as_str())?, number: Some(*number) };
             Some(Pending { change, number: *number, if_missing: IfMissing::Skip })
         };
-        let mut pending: Vec<_> = self.overdue.iter().filter_map(edit).collect();
+        let mut pending: Vec<_> = self.overdue().iter().filter_map(edit).collect();
         let outcome = if pending.is_empty() { Ok(()) } else { self.pass(context, comparer, &mut pending).await };
-        self.overdue.clear();
+        self.overdue().clear();
         self.postpone(comparer, &pending);
         outcome
     }
 
     /// Tries each pull request once, and removes those that are done.
-    async fn pass(
-        &mut self,
-        context: &Context,
-        comparer: &Comparer,
-        pending: &mut Vec<Pending>,
-    ) -> Result<(), PassError> {
+    async fn pass(&self, context: &Context, comparer: &Comparer, pending: &mut Vec<Pending>) -> Result<(), PassError> {
         let author = self.forge.sign_in().await?;
         let environments = listed(context, comparer, &self.forge.options.comment).await?;
         let history = &comparer.history;

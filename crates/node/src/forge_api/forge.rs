@@ -1,7 +1,5 @@
 //! The kinds of forges, and where they have their APIs.
 
-use plimsoll_domain::whereabouts::RepositoryName;
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Forge {
     Github,
@@ -25,7 +23,7 @@ impl Forge {
         }
     }
 
-    /// Its name in settings and routes, and as the actor of events.
+    /// The forge's name in settings and routes, and as the actor of events.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Github => "github",
@@ -47,10 +45,10 @@ impl Forge {
     }
 
     /// The path of a repository within the API.
-    pub(crate) fn path_of(self, repository: &RepositoryName) -> String {
+    pub(crate) fn path_of(self, repository: &str) -> String {
         match self {
             Self::Github | Self::Gitea => format!("/repos/{repository}"),
-            Self::Gitlab => format!("/projects/{}", repository.as_str().replace('/', "%2F")),
+            Self::Gitlab => format!("/projects/{}", repository.replace('/', "%2F")),
         }
     }
 }

@@ -2,14 +2,18 @@
 
 use http::{HeaderMap, header};
 
-/// The query of the next page. Behind a proxy, the rest of its address has a host that only the forge knows.
-pub(crate) fn next_query(headers: &HeaderMap) -> Option<&str> {
+/// The page that follows the one at `path`. Only the query of the link is used: behind a reverse proxy, it names an internal host.
+pub(crate) fn next_page(path: &str, headers: &HeaderMap) -> Option<String> {
     let (_, query) = next(headers.get(header::LINK)?.to_str().ok()?)?.split_once('?')?;
-    Some(query)
+    Some(format!("{}?{query}", without_query(path)))
+}
+
+pub(crate) fn without_query(path: &str) -> &str {
+    path.split_once('?').map_or(path, |(path, _)| path)
 }
 
 /// The address that a header gives for the next page.
-pub(crate) fn next(link: &str) -> Option<&str> {
+fn next(link: &str) -> Option<&str> {
     let mut rest = link;
     while let Some((_, after)) = rest.split_once('<') {
         let (address, after) = after.split_once('>')?;

@@ -1,23 +1,19 @@
 //! Connections to forges, as the configuration describes them.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use plimsoll_domain::history::matches_pattern;
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::whereabouts::RepositoryName;
 
-use super::address::ApiAddress;
-use super::forge::Forge;
+use super::account::Account;
 
 /// The connection of a repository to its forge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ForgeOptions {
-    pub(crate) forge: Forge,
-    pub(crate) api: ApiAddress,
+    pub(crate) account: Account,
     /// The forge's name for the repository.
     pub(crate) path: RepositoryName,
-    pub(crate) token_file: Option<PathBuf>,
     /// Patterns of the environments that count.
     pub(crate) deployments: Vec<String>,
     /// The environments that the comment on a pull request lists. Without any, there are no comments.

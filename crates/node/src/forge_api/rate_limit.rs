@@ -1,39 +1,36 @@
-//! Tracks the pauses that a forge asks of one token, and computes those after failures.
+//! Tracks the pauses that a forge asks of one token.
 
 use std::time::Duration;
 
+use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
 use tokio::time::Instant;
 
 use super::response_class::{Limit, ResponseClass, limited};
 use crate::http::remote_server::Answer;
 
-/// The longest pause after a secondary limit, where the forge does not ask for a longer one.
+/// The longest pause after a secondary limit, unless the forge asks for a longer one.
 const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
-/// How long after a pause another secondary limit still counts as the same trouble.
+/// A secondary limit within this time after a pause doubles that pause.
 const CALM: Duration = Duration::from_secs(3_600);
 
-/// The first and the longest back-off when the forge fails or does not respond.
-const RETRY_MIN: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(600);
-
 #[derive(Default)]
-pub(crate) struct RateLimit {
+pub(super) struct RateLimit {
     /// When the next request may be sent.
     blocked_until: Option<Instant>,
-    /// The pause after the latest secondary limit, and its end.
-    paused: Option<(Duration, Instant)>,
+    /// The back-off from secondary limits, and the end of its latest pause.
+    secondary: Option<(BackOff, Instant)>,
 }
 
 impl RateLimit {
     /// How long the next request has to wait.
-    pub(crate) fn wait(&self) -> Option<Duration> {
+    pub(super) fn wait(&self) -> Option<Duration> {
         self.blocked_until?.checked_duration_since(Instant::now()).filter(|wait| !wait.is_zero())
     }
 
-    /// Classifies an answer that has come at `now`, and begins the pause that it asks for.
-    pub(crate) fn observe(&mut self, answer: &Answer, now: UnixNanos) -> ResponseClass {
+    /// Classifies an answer that has arrived at `now`, and begins the pause that it asks for.
+    pub(super) fn observe(&mut self, answer: &Answer, now: UnixNanos) -> ResponseClass {
         self.blocked_until = limited(&answer.headers, now).map(|wait| Instant::now() + wait);
         match ResponseClass::of(answer.status, &answer.headers, &answer.body, now) {
             ResponseClass::Limited(Limit::Secondary(wait)) => {
@@ -43,33 +40,17 @@ impl RateLimit {
         }
     }
 
-    /// GitHub may ban integrations that go on too fast, so each pause is twice as long as the one before, until an hour has passed
-    /// without another one.
-    fn back_off(&mut self, wait: Duration) -> Duration {
+    /// GitHub may ban an integration that continues too fast. So the pauses double, from the longest one that it has asked for, until an
+    /// hour has passed without a pause.
+    fn back_off(&mut self, asked: Duration) -> Duration {
         let now = Instant::now();
-        let pause = match self.paused {
-            Some((pause, until)) if now < until + CALM => wait.max(pause.saturating_mul(2).min(PAUSE_MAX)),
-            _ => wait,
+        let mut back_off = match self.secondary {
+            Some((earlier, ended)) if now < ended + CALM && earlier.after(earlier.failures() + 1) >= asked => earlier,
+            _ => BackOff::new(asked, PAUSE_MAX),
         };
-        self.paused = Some((pause, now + pause));
+        let pause = back_off.failed().max(asked);
+        self.secondary = Some((back_off, now + pause));
         self.blocked_until = Some(now + pause);
         pause
-    }
-}
-
-/// Twice as long after each failure.
-pub(crate) fn backoff(failures: u32) -> Duration {
-    RETRY_MIN.saturating_mul(1 << failures.saturating_sub(1).min(16)).min(RETRY_MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pauses_grow_from_five_seconds_to_ten_minutes() {
-        let pauses: Vec<u64> = (1..=9).map(|failures| backoff(failures).as_secs()).collect();
-        assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 600, 600]);
-        assert_eq!(backoff(u32::MAX), RETRY_MAX);
     }
 }

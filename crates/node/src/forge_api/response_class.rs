@@ -9,6 +9,8 @@ use std::time::Duration;
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::timestamp::UnixNanos;
 
+use super::metrics::Outcome;
+
 /// GitHub resets its limits each hour. A longer wait can only come from clock skew.
 const RESET_MAX: Duration = Duration::from_secs(3_600);
 
@@ -20,7 +22,7 @@ const DEFAULT_PAUSE: Duration = Duration::from_secs(60);
 
 /// The meaning of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ResponseClass {
+pub(super) enum ResponseClass {
     /// Here it is.
     Content,
     /// It is as it was.
@@ -41,7 +43,7 @@ pub(crate) enum ResponseClass {
 
 /// Which limit a request was over, and how long the forge wants none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Limit {
+pub(super) enum Limit {
     /// The token has no requests left.
     Primary(Duration),
     /// Requests came too fast.
@@ -49,7 +51,7 @@ pub(crate) enum Limit {
 }
 
 impl Limit {
-    pub(crate) const fn wait(self) -> Duration {
+    pub(super) const fn wait(self) -> Duration {
         let (Self::Primary(wait) | Self::Secondary(wait)) = self;
         wait
     }
@@ -74,6 +76,18 @@ impl ResponseClass {
             404 => Self::Absent,
             400..=499 => Self::Rejected,
             _ => Self::Failed,
+        }
+    }
+
+    pub(super) const fn outcome(self) -> Outcome {
+        match self {
+            Self::Content => Outcome::Changed,
+            Self::Unchanged => Outcome::Unchanged,
+            Self::Moved => Outcome::Moved,
+            Self::Absent => Outcome::Absent,
+            Self::Refused => Outcome::Refused,
+            Self::Limited(_) => Outcome::Limited,
+            Self::Rejected | Self::Failed => Outcome::Failed,
         }
     }
 }

@@ -3,38 +3,25 @@
 //! No forge has an idempotent way to create a comment, so each write follows a listing. A comment is ours if the token's user has written
 //! it and it begins with the marker: anybody can copy the marker, and that user can quote it.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use http::Method;
 use plimsoll_domain::history::{Number, Sign};
-use plimsoll_domain::id::TenantId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep_until};
 
-use super::listing::{Listing, PageCache};
-use crate::forge_api::api::Api;
+use super::listing::Listing;
+use crate::forge_api::client::{Call, Client, Response};
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
-use crate::forge_api::rate_limited::{Found, PollError, RateLimitedClient};
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
-use crate::http::secret::Secret;
+use crate::forge_api::poll_error::PollError;
 
-/// Comments of earlier versions are found by it, so it never changes.
+/// Comments of earlier versions are found by this marker, so it never changes.
 const MARKER: &str = "<!-- plimsoll:deployments -->";
-
-/// GitHub asks for this pause between writes, and otherwise answers with a secondary rate limit.
-const GITHUB_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The comments of one repository.
 pub(crate) struct Comments {
     pub(crate) options: ForgeOptions,
-    client: RateLimitedClient,
-    cache: PageCache,
-    next_write_at: Instant,
+    client: Client,
 }
 
 /// What happens to a pull request without our comment.
@@ -68,41 +55,34 @@ struct PullRequest {
 }
 
 impl Comments {
-    pub(crate) fn new(app: &App, tenant: &TenantId, options: ForgeOptions, dialer: Dialer) -> Self {
-        let api = Api::new(options.forge, options.api.clone(), dialer);
-        let client =
-            RateLimitedClient::new(api, tenant.clone(), app.clock.as_wall_clock(), Arc::clone(&app.metrics.github));
-        Self { options, client, cache: PageCache::default(), next_write_at: Instant::now() }
+    pub(crate) const fn new(options: ForgeOptions, client: Client) -> Self {
+        Self { options, client }
     }
 
-    /// Reads the token, and returns its user. It checks that the token sees pull requests, so that a later 404 is about one number.
-    pub(crate) async fn sign_in(&mut self) -> Result<User, PollError> {
-        if let Some(path) = &self.options.token_file {
-            let token = Secret::read(path)
-                .map_err(|error| PollError::Failed(format!("cannot read the token file: {error}")))?;
-            self.client.set_token(&token.without_user());
-        }
+    /// Returns the user of the token. It checks that the token sees pull requests, so that a later 404 is about one number.
+    pub(crate) async fn sign_in(&self) -> Result<User, PollError> {
         let any_page = format!("{}?per_page=1", self.pulls());
         self.listing().one::<IgnoredAny>(&any_page).await?;
-        let user = match self.client.get(&format!("{}/user", self.options.api.path()), None).await {
-            Err(PollError::Absent) if self.options.forge == Forge::Github => self.app_user().await?,
+        let user = match self.client.ask(&format!("{}/user", self.options.account.api.path()), Call::Get(None)).await {
+            Err(PollError::Absent) if self.options.account.forge == Forge::Github => self.app_user().await?,
             Err(PollError::Absent) => None,
-            found => serde_json::from_value(json_of(found?)).ok(),
+            found => serde_json::from_value(json_of(&found?)).ok(),
         };
         let named = user.filter(|user| user.name().is_some());
         named.ok_or_else(|| PollError::Rejected("the token may not read its own user".to_owned()))
     }
 
-    /// Makes `text` the only comment of ours. A number that is no merged pull request is skipped, and so is a locked one that refuses.
+    /// Makes `text` the only comment of ours. A number that is no merged pull request is skipped, and so is a locked pull request that
+    /// refuses the comment.
     pub(crate) async fn put(
-        &mut self,
+        &self,
         author: &User,
         number: Number,
         text: &str,
         if_missing: IfMissing,
     ) -> Result<(), PollError> {
         let Some(pull_request) = self.merged(number).await? else { return Ok(()) };
-        let (list, items, edit) = match self.options.forge {
+        let (list, items, edit) = match self.options.account.forge {
             Forge::Github | Forge::Gitea => {
                 (format!("/issues/{}/comments", number.value), "/issues/comments".to_owned(), Method::PATCH)
             }
@@ -113,7 +93,7 @@ impl Comments {
         };
         let mut ours = self.listing().all(&format!("{list}?per_page=100"), |page: Vec<Comment>| page).await?;
         ours.retain(|comment| comment.is_marked_by(author));
-        // Two leaders must keep the same comment. One can be on two pages, if another was added meanwhile.
+        // Two leaders must keep the same comment. A comment can be on two pages, if another was added meanwhile.
         ours.sort_by_key(|comment| comment.id);
         ours.dedup_by_key(|comment| comment.id);
 
@@ -127,22 +107,26 @@ impl Comments {
             ours.iter().skip(1).map(|duplicate| (Method::DELETE, format!("{items}/{}", duplicate.id), json!({}))),
         );
         for (method, path, content) in writes {
-            match self.write(method, &path, &content).await {
+            self.client.wait_to_comment().await;
+            match self.listing().send(&path, Call::Write(&method, &content)).await {
                 Err(PollError::Absent) if pull_request.locked == Some(true) => {
                     tracing::info!(repository = %self.options.path, %number, "cannot comment on a locked pull request");
                 }
                 Err(PollError::Absent) => {
                     return Err(PollError::Rejected("the token may not write comments".to_owned()));
                 }
-                written => written?,
+                written => _ = written?,
             }
         }
         Ok(())
     }
 
     /// The number in a commit's title may be that of an issue. At GitLab, `#7` always is, and has nothing to do with `!7`.
-    async fn merged(&mut self, number: Number) -> Result<Option<PullRequest>, PollError> {
-        if matches!((self.options.forge, number.sign), (Forge::Gitlab, Sign::Hash) | (Forge::Github, Sign::Bang)) {
+    async fn merged(&self, number: Number) -> Result<Option<PullRequest>, PollError> {
+        if matches!(
+            (self.options.account.forge, number.sign),
+            (Forge::Gitlab, Sign::Hash) | (Forge::Github, Sign::Bang)
+        ) {
             return Ok(None);
         }
         let path = format!("{}/{}", self.pulls(), number.value);
@@ -154,32 +138,24 @@ impl Comments {
     }
 
     /// The token of a GitHub App has no `/user`. Only GraphQL names its bot.
-    async fn app_user(&mut self) -> Result<Option<User>, PollError> {
-        let path = format!("{}/graphql", self.options.api.path().trim_end_matches("/v3"));
-        let answer = json_of(self.client.write(Method::POST, &path, &json!({"query": "{ viewer { login } }"})).await?);
+    async fn app_user(&self) -> Result<Option<User>, PollError> {
+        let path = format!("{}/graphql", self.options.account.api.path().trim_end_matches("/v3"));
+        let query = json!({"query": "{ viewer { login } }"});
+        let answer = json_of(&self.client.ask(&path, Call::Write(&Method::POST, &query)).await?);
         let name = answer["data"]["viewer"]["login"].as_str().map(|login| login.trim_end_matches("[bot]"));
         Ok(name.map(|name| User { login: Some(format!("{name}[bot]")), username: None }))
     }
 
-    async fn write(&mut self, method: Method, path: &str, content: &Value) -> Result<(), PollError> {
-        if self.options.forge == Forge::Github {
-            sleep_until(self.next_write_at).await;
-            self.next_write_at = Instant::now() + GITHUB_WRITE_INTERVAL;
-        }
-        self.listing().write(method, path, content).await
-    }
-
     const fn pulls(&self) -> &'static str {
-        match self.options.forge {
+        match self.options.account.forge {
             Forge::Github | Forge::Gitea => "/pulls",
             Forge::Gitlab => "/merge_requests",
         }
     }
 
-    /// The cache starts empty, as it would keep the texts of all comments.
-    fn listing(&mut self) -> Listing<'_> {
-        self.cache = PageCache::default();
-        Listing { options: &self.options, client: &mut self.client, cache: &mut self.cache }
+    /// A new listing each time, as its cache would keep the texts of all comments.
+    fn listing(&self) -> Listing {
+        Listing::new(&self.client, self.options.path.as_str())
     }
 }
 
@@ -196,7 +172,6 @@ impl Comment {
     }
 }
 
-fn json_of(found: Found) -> Value {
-    let Found::Content(answer) = found else { return Value::Null };
-    serde_json::from_slice(&answer.body).unwrap_or_default()
+fn json_of(response: &Response) -> Value {
+    serde_json::from_slice(&response.answer.body).unwrap_or_default()
 }

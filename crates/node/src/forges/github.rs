@@ -2,18 +2,17 @@
 //!
 //! - `pulls`, `checks` and `deployments` turn its JSON into reports.
 //! - `routes` receives a webhook. `delivery` parses one about a pull request, and `webhook_reports` finds that in the ledger.
-//! - `settings` make the `options`. With them, `poller` follows the pull requests of a tenant's directives, also in repositories that the
-//!   node does not follow. `repository_poll` polls one of those, `repository` groups pull requests, and `records` is their ledger.
+//! - `settings` make the `options`. With them, the poller follows the pull requests of a tenant's directives, also in repositories that the
+//!   node does not follow. `discovery` chooses those repositories, `repository_poll` is the topic of each, and `repository` has their names.
 
 pub(super) mod checks;
 pub(crate) mod delivery;
 pub(super) mod deployments;
+pub(super) mod discovery;
 mod options;
-pub(crate) mod poller;
 pub(super) mod pulls;
-pub(crate) mod records;
 mod repository;
-mod repository_poll;
+pub(super) mod repository_poll;
 pub(crate) mod routes;
 pub(crate) mod settings;
 #[cfg(test)]

@@ -1,202 +1,220 @@
-//! Polls the forges of connected repositories, while this node leads the ledger.
+//! Polls forges, while this node leads the ledger.
 //!
-//! Rate limits belong to a token, and GitHub asks for one request at a time. So one poller serves all repositories with the same token. An
-//! error of the token or the connection pauses the poller; any other delays only its topic.
+//! One poller serves all repositories of a tenant that have the same token. An error of the token or the connection pauses the poller; any
+//! other error delays only its topic. Nothing is kept on disk: a new leader starts over, which costs some pages for each repository.
 
-use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::back_off::BackOff;
+use plimsoll_domain::id::TenantId;
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::peer::HAS_REPORTS;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
-use super::listing::{Listing, PageCache};
+use super::github::GithubOptions;
+use super::github::discovery::Discovery;
+use super::listing::Listing;
 use super::recorder::Recorder;
 use super::topic::{Topic, TopicError};
-use crate::forge_api::api::Api;
-use crate::forge_api::options::ForgeOptions;
-use crate::forge_api::rate_limit::backoff;
-use crate::forge_api::rate_limited::{PollError, RateLimitedClient};
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
-use crate::http::secret::Secret;
-use crate::reports::sources::SourceHealth;
-use crate::repositories::followed::Followed;
+use crate::forge_api::account::{Account, Accounts, Token};
+use crate::forge_api::client::Client;
+use crate::forge_api::forge::Forge;
+use crate::forge_api::poll_error::{PollError, RETRY};
+use crate::reports::sources::{SourceHealth, Sources};
+use crate::repositories::all::Repositories;
+use crate::tasks::leader::while_leading;
 
-/// How often a poller looks whether its node leads, and whether a repository is due.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The pause while a queue has not read its branch yet, or a member is not upgraded.
+const NOT_READY_PAUSE: Duration = Duration::from_millis(500);
 
+/// The pause after GitHub has refused a token of `github_tokens`. Only a restart can replace it.
+const REFUSED_PAUSE: Duration = Duration::from_secs(600);
+
+/// The poller of one token. It is cloned for each term, so it keeps its initial state.
+#[derive(Clone)]
 pub(crate) struct Poller {
     ledger: Consensus,
     clock: WallClock,
-    client: RateLimitedClient,
-    token_file: Option<PathBuf>,
-    repositories: Vec<Repository>,
-    /// Failures in a row that have paused the poller.
-    failures: u32,
-    paused_until: Instant,
+    tenant: TenantId,
+    client: Client,
+    sources: Vec<Source>,
 }
 
-struct Repository {
-    options: ForgeOptions,
+/// A line of `plimsoll status`: a connected repository, or all of a tenant's `github_repositories`.
+#[derive(Clone)]
+struct Source {
+    health: Arc<SourceHealth>,
     interval: Duration,
     topics: Vec<Scheduled>,
-    cache: PageCache,
-    health: Arc<SourceHealth>,
+    /// For `github_repositories`: it adds and removes their topics.
+    discovery: Option<Discovery>,
 }
 
+#[derive(Clone)]
 struct Scheduled {
     topic: Topic,
+    listing: Listing,
     due: Instant,
-    /// Failures in a row, and the latest of them.
-    failures: u32,
+    back_off: BackOff,
+    /// Why the latest poll has failed.
     error: Option<String>,
 }
 
-/// A poller for each token of the connected repositories. `dialer` is not called if there are none.
-pub(crate) fn pollers(app: &App, ledger: &Consensus, dialer: impl Fn() -> Dialer) -> Vec<Poller> {
+/// A poller for each token of the connected repositories, and for each of `github_tokens`.
+pub(crate) fn pollers(
+    ledger: &Consensus,
+    clock: &WallClock,
+    repositories: &Repositories,
+    github: &GithubOptions,
+    sources: &Sources,
+    client_of: impl Fn(&TenantId, &Account) -> Client,
+) -> Vec<Poller> {
     let mut pollers: Vec<Poller> = Vec::new();
-    for followed in app.repositories.all() {
-        let Some(repository) = Repository::new(app, followed) else { continue };
-        let tenant = &followed.settings.tenant;
-        let ForgeOptions { forge, api, token_file, .. } = &repository.options;
-        let has_token = |poller: &&mut Poller| {
-            poller.client.tenant() == tenant && poller.client.address() == api && poller.token_file == *token_file
-        };
-        if let Some(poller) = pollers.iter_mut().find(has_token) {
-            poller.repositories.push(repository);
-            continue;
+    let mut add = |tenant: &TenantId, client: Client, source| {
+        let has_token = |poller: &&mut Poller| poller.tenant == *tenant && poller.client.account == client.account;
+        match pollers.iter_mut().find(has_token) {
+            Some(poller) => poller.sources.push(source),
+            None => pollers.push(Poller {
+                ledger: ledger.clone(),
+                clock: Arc::clone(clock),
+                tenant: tenant.clone(),
+                client,
+                sources: vec![source],
+            }),
         }
-        let api = Api::new(*forge, api.clone(), dialer());
-        pollers.push(Poller {
-            ledger: ledger.clone(),
-            clock: app.clock.as_wall_clock(),
-            client: RateLimitedClient::new(
-                api,
-                tenant.clone(),
-                app.clock.as_wall_clock(),
-                Arc::clone(&app.metrics.github),
-            ),
-            token_file: token_file.clone(),
-            repositories: vec![repository],
-            failures: 0,
-            paused_until: Instant::now(),
-        });
+    };
+    for followed in repositories.all() {
+        let tenant = &followed.settings.tenant;
+        let Some(options) = &followed.settings.forge else { continue };
+        let topics = Topic::of_connected(followed, options, github);
+        let Some(interval) = options.poll.filter(|_| !topics.is_empty()) else { continue };
+        let client = client_of(tenant, &options.account);
+        let health = sources.get(tenant, SourceKind::Poll, followed.name.as_ref().unwrap_or(&options.path).as_str());
+        let topics = topics.into_iter().map(|topic| Scheduled::new(topic, &client, options.path.as_str())).collect();
+        add(tenant, client, Source { health, interval, topics, discovery: None });
+    }
+    let mut accounts = Accounts::default();
+    for (tenant, token) in &github.tokens {
+        let client = client_of(tenant, &accounts.get(Forge::Github, &github.api, Token::Fixed(token.clone())));
+        let health = sources.get(tenant, SourceKind::Poll, "github_repositories");
+        let discovery = Some(Discovery::new(github, tenant, repositories.of(tenant)));
+        add(tenant, client, Source { health, interval: github.poll, topics: Vec::new(), discovery });
     }
     pollers
 }
 
 impl Poller {
     /// Runs for ever.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(&self) {
+        while_leading(&self.ledger, || self.clone().poll()).await;
+    }
+
+    async fn poll(mut self) {
+        let mut back_off = RETRY;
         loop {
-            let is_due = self.paused_until <= Instant::now() && self.repositories.iter().any(Repository::is_due);
-            let is_its_turn = is_due && self.ledger.leads();
-            if is_its_turn && !self.ledger.members_speak(HAS_REPORTS) {
-                self.repositories.iter().for_each(|repository| repository.health.failed(SubmitError::UpgradeNeeded));
-            } else if is_its_turn {
-                match self.round().await {
-                    Ok(()) => self.failures = 0,
-                    Err(error) => self.pause(&error),
+            let pause = if self.awaits_upgrade() {
+                self.sources.iter().for_each(|source| source.health.failed(SubmitError::UpgradeNeeded));
+                NOT_READY_PAUSE
+            } else if let Err(error) = self.round().await {
+                self.sources.iter().for_each(|source| source.health.failed(&error));
+                match (error, &self.client.account.token) {
+                    (PollError::Limited(wait), _) => wait,
+                    (PollError::Refused, Token::Fixed(_)) => REFUSED_PAUSE,
+                    _ => back_off.failed(),
                 }
-            }
-            sleep(LOOK_EVERY).await;
+            } else {
+                back_off.reset();
+                Duration::ZERO
+            };
+            let Some(due) = self.sources.iter().filter_map(Source::due).min() else { return };
+            sleep_until(due.max(Instant::now() + pause)).await;
         }
     }
 
+    /// Members of an earlier release know the states of pull requests, but not the reports of connected repositories.
+    fn awaits_upgrade(&self) -> bool {
+        self.sources.iter().any(|source| source.discovery.is_none()) && !self.ledger.members_speak(HAS_REPORTS)
+    }
+
+    /// Polls the sources that are due. Fails only with an error that affects all requests.
     async fn round(&mut self) -> Result<(), PollError> {
-        self.read_token().map_err(|error| PollError::Failed(format!("cannot read the token file: {error}")))?;
-        let tenant = self.client.tenant().clone();
+        let recorder = Recorder::new(&self.ledger, &self.tenant, self.client.account.forge);
         // The longest wait goes first, so a tight rate limit starves no repository.
-        self.repositories.sort_by_key(Repository::due);
-        for repository in &mut self.repositories {
-            if repository.is_due() && self.ledger.leads() {
-                let recorder = Recorder::new(&self.ledger, &tenant, repository.options.forge);
-                repository.poll(&mut self.client, &recorder).await?;
-                match repository.topics.iter().find_map(|scheduled| scheduled.error.as_ref()) {
-                    Some(error) => repository.health.failed(error),
-                    None => repository.health.delivered((self.clock)()),
+        self.sources.sort_by_key(Source::due);
+        for source in &mut self.sources {
+            if source.due().is_some_and(|due| due <= Instant::now()) {
+                source.discover(&self.client, &recorder).await;
+                source.poll(&recorder).await?;
+                match source.topics.iter().find_map(|scheduled| scheduled.error.as_ref()) {
+                    Some(error) => source.health.failed(error),
+                    None => source.health.delivered((self.clock)()),
                 }
             }
         }
         Ok(())
-    }
-
-    /// The file may be replaced at any time. That of git may have `user:token`.
-    fn read_token(&mut self) -> io::Result<()> {
-        if let Some(path) = &self.token_file {
-            self.client.set_token(&Secret::read(path)?.without_user());
-        }
-        Ok(())
-    }
-
-    fn pause(&mut self, error: &PollError) {
-        self.repositories.iter().for_each(|repository| repository.health.failed(error));
-        self.failures = self.failures.saturating_add(1);
-        let pause = if let PollError::Limited(wait) = error { *wait } else { backoff(self.failures) };
-        self.paused_until = Instant::now() + pause;
     }
 }
 
-impl Repository {
-    /// `None` if there is nothing to poll.
-    fn new(app: &App, followed: &Arc<Followed>) -> Option<Self> {
-        let tenant = &followed.settings.tenant;
-        let options = followed.settings.forge.clone()?;
-        let interval = options.poll?;
-        let mut topics = Vec::new();
-        if !app.github.covers(tenant, &options) {
-            topics.push(Topic::PullRequests { polled_at: None });
-        }
-        if !options.deployments.is_empty() {
-            topics.push(Topic::Deployments { followed: Arc::clone(followed), polled_at: None });
-        }
-        let queues = followed.queues.iter().filter(|queue| !queue.settings.checks.is_empty());
-        topics.extend(queues.map(|queue| Topic::Checks { queue: Arc::clone(queue), polls: 0 }));
-        let schedule = |topic| Scheduled { topic, due: Instant::now(), failures: 0, error: None };
-        (!topics.is_empty()).then(|| Self {
-            health: app.sources.get(tenant, SourceKind::Poll, followed.name.as_ref().unwrap_or(&options.path).as_str()),
-            options,
-            interval,
-            topics: topics.into_iter().map(schedule).collect(),
-            cache: PageCache::default(),
-        })
-    }
-
+impl Source {
     fn due(&self) -> Option<Instant> {
-        self.topics.iter().map(|scheduled| scheduled.due).min()
+        let discovery = self.discovery.as_ref().map(|discovery| discovery.due);
+        self.topics.iter().map(|scheduled| scheduled.due).chain(discovery).min()
     }
 
-    fn is_due(&self) -> bool {
-        self.due().is_some_and(|due| due <= Instant::now())
+    async fn discover(&mut self, client: &Client, recorder: &Recorder<'_>) {
+        let Some(discovery) = self.discovery.as_mut().filter(|discovery| discovery.due <= Instant::now()) else {
+            return;
+        };
+        discovery.due = Instant::now() + self.interval;
+        match discovery.new_repositories(recorder).await {
+            Ok(found) => self.topics.extend(found.into_iter().map(|poll| {
+                let path = poll.repository.to_string();
+                Scheduled::new(Topic::Listed(poll), client, &path)
+            })),
+            Err(error) => tracing::error!(%error, "cannot read the pull requests in the ledger"),
+        }
+        self.topics.retain(|scheduled| matches!(&scheduled.topic, Topic::Listed(poll) if discovery.keeps(poll)));
     }
 
-    /// Polls the topics that are due. Fails only with an error that affects all requests.
-    async fn poll(&mut self, client: &mut RateLimitedClient, recorder: &Recorder<'_>) -> Result<(), PollError> {
-        let mut listing = Listing { options: &self.options, client, cache: &mut self.cache };
+    async fn poll(&mut self, recorder: &Recorder<'_>) -> Result<(), PollError> {
         self.topics.sort_by_key(|scheduled| scheduled.due);
-        for scheduled in &mut self.topics {
-            if scheduled.due > Instant::now() {
-                break;
+        for scheduled in self.topics.iter_mut().take_while(|scheduled| scheduled.due <= Instant::now()) {
+            let polled = scheduled.poll(recorder, self.interval).await;
+            // After an error of the token, the topic is due as soon as the poller continues.
+            scheduled.due = Instant::now();
+            scheduled.due += polled?;
+        }
+        Ok(())
+    }
+}
+
+impl Scheduled {
+    fn new(topic: Topic, client: &Client, repository: &str) -> Self {
+        Self { topic, listing: Listing::new(client, repository), due: Instant::now(), back_off: RETRY, error: None }
+    }
+
+    /// Polls the topic, and returns the time until its next poll.
+    async fn poll(&mut self, recorder: &Recorder<'_>, interval: Duration) -> Result<Duration, PollError> {
+        match self.topic.poll(&mut self.listing, recorder).await {
+            Ok(()) if self.topic.awaits_branch() => Ok(NOT_READY_PAUSE),
+            Ok(()) => {
+                self.back_off.reset();
+                self.error = None;
+                Ok(interval)
             }
-            let polled = scheduled.topic.poll(&mut listing, recorder).await;
-            scheduled.due = Instant::now() + self.interval;
-            match polled {
-                Ok(()) if scheduled.topic.awaits_branch() => scheduled.due = Instant::now() + LOOK_EVERY,
-                Ok(()) => (scheduled.failures, scheduled.error) = (0, None),
-                Err(TopicError::Forge(error)) if error.affects_all_requests() => return Err(error),
-                Err(error) => {
-                    scheduled.failures = scheduled.failures.saturating_add(1);
-                    scheduled.error = Some(format!("cannot poll the {}: {error}", scheduled.topic.name()));
-                    scheduled.due = scheduled.due.max(Instant::now() + backoff(scheduled.failures));
+            Err(TopicError::Forge(error)) if error.affects_all_requests() => Err(error),
+            Err(error) => {
+                let text = format!("cannot poll the {}: {error}", self.topic);
+                // The status shows only one error for all of `github_repositories`.
+                if self.error.is_none() && matches!(self.topic, Topic::Listed(_)) {
+                    tracing::warn!(tenant = %recorder.tenant, error = text, "a listed repository fails");
                 }
+                self.error = Some(text);
+                Ok(self.topic.pause_after(&error, self.back_off.failed(), interval))
             }
         }
-        self.cache.evict_unused();
-        Ok(())
     }
 }

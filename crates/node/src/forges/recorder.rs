@@ -12,6 +12,7 @@ use plimsoll_domain::ledger::validation::{Action, CommitId};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
+use tokio::task::yield_now;
 
 use super::report::{Check, Deployment, PullRequest};
 use crate::forge_api::forge::Forge;
@@ -23,6 +24,9 @@ use crate::validation::queue_handle::QueueHandle;
 
 /// Events are shown as JSON, which has no exact numbers above this.
 const ID_MAX: u64 = (1 << 53) - 1;
+
+/// Other tasks get their turn after this many pull requests were read, which takes some milliseconds.
+const ROWS_AT_ONCE: usize = 1_000;
 
 /// Writes to the ledger of a tenant in the name of a forge.
 pub(super) struct Recorder<'a> {
@@ -78,19 +82,46 @@ impl<'a> Recorder<'a> {
         Self { backlog: Some(backlog), ..self }
     }
 
-    /// Records the merge commit of any pull request, and the state of one that the ledger knows.
-    pub(super) async fn pull_request(&self, reported: &PullRequest) -> Result<(), RecordError> {
-        let PullRequest { url, state, updated_at, merge_commit } = reported;
-        let report =
-            directives::Report { url: url.clone(), state: *state, updated_at: Some(*updated_at), repository: None };
+    /// The URLs with this prefix of the open pull requests that directives name.
+    pub(super) async fn open_pull_requests(&self, prefix: &str) -> Result<Vec<PullRequestUrl>, LedgerError> {
+        let mut open = Vec::new();
+        let mut after = None;
+        loop {
+            let page = self.ledger.ledger().open_pull_requests(self.tenant, prefix, after.as_ref(), ROWS_AT_ONCE)?;
+            open.extend(page.open);
+            after = page.next;
+            if after.is_none() {
+                return Ok(open);
+            }
+            yield_now().await;
+        }
+    }
+
+    /// Records the merge commit of any pull request, and the state of one that the ledger knows. Returns what was new about the state.
+    pub(super) async fn pull_request(&self, reported: &PullRequest) -> Result<News, RecordError> {
+        let PullRequest { url, state, updated_at, merge_commit, repository } = reported;
+        let report = directives::Report {
+            url: url.clone(),
+            state: *state,
+            updated_at: Some(*updated_at),
+            repository: *repository,
+        };
         let known = self.ledger.ledger().pull_request(self.tenant, url)?;
-        let news = known.map(|known| known.news(&report)).filter(|news| matches!(news, News::State | News::Seen));
-        let state = news.map(|news| self.state(self.ledger.draw_command_id(), report, news));
+        let news = known.as_ref().map_or(News::Nothing, |known| known.news(&report));
+        let is_wanted = match news {
+            News::State => true,
+            // With the newer time, the ledger can tell that a late webhook is outdated.
+            News::Seen => known.is_some_and(|known| known.is_named()),
+            News::Nothing | News::Merged => false,
+            News::OtherRepository => return Ok(news),
+        };
+        // Each report has an id of its own: a client may have reported another state since the last one.
+        let state = is_wanted.then(|| self.state(self.ledger.draw_command_id(), report, news));
         let merge = merge_commit.clone().map(|commit| self.merge(url.clone(), commit));
         let (state, merge) = join(OptionFuture::from(state), OptionFuture::from(merge)).await;
         state.transpose()?;
         merge.transpose()?;
-        Ok(())
+        Ok(news)
     }
 
     /// Records the state of a pull request. While a member of the cluster runs an older version, only a new state is recorded, and only

@@ -1,6 +1,6 @@
 //! What a forge can report about a repository, in the same terms for all forges.
 
-use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, RepositoryId};
 use plimsoll_domain::ledger::environments::ReportId;
 use plimsoll_domain::ledger::validation::{CheckResult, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -29,8 +29,10 @@ pub(crate) struct PullRequest {
     pub(super) url: PullRequestUrl,
     pub(super) state: PullRequestState,
     pub(super) updated_at: UnixNanos,
-    /// Only a merged pull request has one.
+    /// Only a merged pull request has a merge commit.
     pub(super) merge_commit: Option<CommitId>,
+    /// GitHub's id of the repository, if `url` may belong to another repository.
+    pub(super) repository: Option<RepositoryId>,
 }
 
 /// A check that has passed or failed. Adapters drop pending and cancelled runs, and those of forks and pull requests.

@@ -1,6 +1,7 @@
 //! The parts of a poll. Each chooses what to ask the forge, and records the answers in an order that never shows the past as the present.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,17 +11,20 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 
+use super::github::GithubOptions;
+use super::github::repository_poll::RepositoryPoll;
 use super::listing::Listing;
 use super::recorder::{RecordError, Recorder};
 use super::report::Check;
 use super::{gitea, github, gitlab};
 use crate::forge_api::forge::Forge;
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::options::ForgeOptions;
+use crate::forge_api::poll_error::PollError;
 use crate::repositories::followed::Followed;
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 
 /// How far back the first poll reads.
-const RECENT_PAST: Duration = Duration::from_secs(30 * 86_400);
+pub(super) const RECENT_PAST: Duration = Duration::from_secs(30 * 86_400);
 
 /// How far a poll reads into the time before the previous one: lists lag, and clocks differ.
 const OVERLAP: Duration = Duration::from_secs(600);
@@ -39,14 +43,31 @@ const DEEP_COMMITS: usize = 50;
 /// After failures for this many commits, the older ones would fail too.
 const FAILED_COMMITS_MAX: usize = 3;
 
+/// The pause for a listed repository that the token cannot see, or that is gone. A directive may name any repository.
+const ABSENT_PAUSE: Duration = Duration::from_secs(3_600);
+
+/// The pause for a listed repository while the ledger accepts no reports.
+const UNRECORDED_PAUSE: Duration = Duration::from_secs(5);
+
 /// A part of a poll that succeeds or fails by itself: a token may have the permission for only some.
+#[derive(Clone)]
 pub(super) enum Topic {
-    PullRequests { polled_at: Option<UnixNanos> },
-    Checks { queue: Arc<QueueHandle>, polls: u64 },
-    Deployments { followed: Arc<Followed>, polled_at: Option<UnixNanos> },
+    /// The pull requests of one of `github_repositories`. The other topics are those of a connected repository.
+    Listed(RepositoryPoll),
+    PullRequests {
+        polled_at: Option<UnixNanos>,
+    },
+    Checks {
+        queue: Arc<QueueHandle>,
+        polls: u64,
+    },
+    Deployments {
+        followed: Arc<Followed>,
+        polled_at: Option<UnixNanos>,
+    },
 }
 
-/// The next poll asks for the same again.
+/// Why a poll has failed. The next poll asks for the same data again.
 #[derive(Debug, Error)]
 pub(super) enum TopicError {
     #[error(transparent)]
@@ -56,23 +77,35 @@ pub(super) enum TopicError {
 }
 
 impl Topic {
-    pub(super) const fn name(&self) -> &'static str {
-        match self {
-            Self::PullRequests { .. } => "pull requests",
-            Self::Checks { .. } => "checks",
-            Self::Deployments { .. } => "deployments",
+    /// The topics of a connected repository.
+    pub(super) fn of_connected(followed: &Arc<Followed>, options: &ForgeOptions, github: &GithubOptions) -> Vec<Self> {
+        let mut topics = Vec::new();
+        if !github.covers(&followed.settings.tenant, options) {
+            topics.push(Self::PullRequests { polled_at: None });
         }
+        if !options.deployments.is_empty() {
+            topics.push(Self::Deployments { followed: Arc::clone(followed), polled_at: None });
+        }
+        let queues = followed.queues.iter().filter(|queue| !queue.settings.checks.is_empty());
+        topics.extend(queues.map(|queue| Self::Checks { queue: Arc::clone(queue), polls: 0 }));
+        topics
     }
 
-    /// Whether its last poll had no commits to ask about, as its queue has not read the branch yet.
+    /// Whether the last poll had no commits to ask about, as the queue has not read the branch yet.
     pub(super) const fn awaits_branch(&self) -> bool {
         matches!(self, Self::Checks { polls: 0, .. })
     }
 
-    pub(super) async fn poll(&mut self, listing: &mut Listing<'_>, recorder: &Recorder<'_>) -> Result<(), TopicError> {
+    pub(super) async fn poll(&mut self, listing: &mut Listing, recorder: &Recorder<'_>) -> Result<(), TopicError> {
         let now = recorder.ledger.now();
         let since = |polled_at: Option<UnixNanos>| polled_at.map_or(before(now, RECENT_PAST), |at| before(at, OVERLAP));
+        listing.evict_unused_pages();
+        // A connected repository follows its name, as git does. Directives mean the repository that once had the name.
+        if !matches!(self, Self::Listed(_)) {
+            listing.forget_rename();
+        }
         match self {
+            Self::Listed(repository) => repository.poll(listing, recorder).await?,
             Self::PullRequests { polled_at } => {
                 pull_requests(listing, recorder, since(*polled_at)).await?;
                 *polled_at = Some(now);
@@ -90,14 +123,35 @@ impl Topic {
         }
         Ok(())
     }
+
+    /// The time until the next poll after an error.
+    pub(super) fn pause_after(&self, error: &TopicError, back_off: Duration, interval: Duration) -> Duration {
+        match (self, error) {
+            (Self::Listed(_), TopicError::Forge(PollError::Absent | PollError::Rejected(_))) => ABSENT_PAUSE,
+            (Self::Listed(_), TopicError::Record(_)) => UNRECORDED_PAUSE,
+            (Self::Listed(_), TopicError::Forge(_)) => back_off,
+            _ => back_off.max(interval),
+        }
+    }
 }
 
-fn before(time: UnixNanos, duration: Duration) -> UnixNanos {
+impl fmt::Display for Topic {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Listed(poll) => write!(formatter, "pull requests of {}", poll.repository),
+            Self::PullRequests { .. } => formatter.write_str("pull requests"),
+            Self::Checks { .. } => formatter.write_str("checks"),
+            Self::Deployments { .. } => formatter.write_str("deployments"),
+        }
+    }
+}
+
+pub(super) fn before(time: UnixNanos, duration: Duration) -> UnixNanos {
     UnixNanos::new(time.get().saturating_sub(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
 }
 
-async fn pull_requests(listing: &mut Listing<'_>, recorder: &Recorder<'_>, since: UnixNanos) -> Result<(), TopicError> {
-    let mut found = match listing.options.forge {
+async fn pull_requests(listing: &mut Listing, recorder: &Recorder<'_>, since: UnixNanos) -> Result<(), TopicError> {
+    let mut found = match listing.client.account.forge {
         Forge::Github => github::pulls::list(listing, since).await?,
         Forge::Gitlab => gitlab::merge_requests::list(listing, since).await?,
         Forge::Gitea => gitea::pulls::list(listing, since).await?,
@@ -109,7 +163,7 @@ async fn pull_requests(listing: &mut Listing<'_>, recorder: &Recorder<'_>, since
     Ok(())
 }
 
-/// The newest commits of the line, from its head, and last green however old it is.
+/// The newest commits of the line, from its head, and the last green commit however old it is.
 fn commits_to_ask(state: &LocalState<'_>, polls: u64) -> Result<Vec<CommitId>, LedgerError> {
     let Some(Queue { line: Some(line), last_green, .. }) = state.queue()? else { return Ok(Vec::new()) };
     let (count_min, count_max) =
@@ -127,9 +181,9 @@ fn commits_to_ask(state: &LocalState<'_>, polls: u64) -> Result<Vec<CommitId>, L
     Ok(commits)
 }
 
-/// Records what it has found even if a list fails.
+/// Records the checks that were found, even if a list fails.
 async fn checks(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
     recorder: &Recorder<'_>,
     queue: &QueueHandle,
     commits: &[CommitId],
@@ -161,12 +215,12 @@ fn newest_with_red_first(mut checks: Vec<&Check>) -> Vec<&Check> {
 }
 
 async fn list_checks(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
     commit: &CommitId,
     names: &[Label],
     found: &mut Vec<Check>,
 ) -> Result<(), PollError> {
-    match listing.options.forge {
+    match listing.client.account.forge {
         Forge::Github => github::checks::list(listing, commit, names, found).await?,
         Forge::Gitlab => found.extend(gitlab::pipelines::list(listing, commit).await?),
         Forge::Gitea => found.extend(gitea::statuses::list(listing, commit).await?),
@@ -175,24 +229,25 @@ async fn list_checks(
 }
 
 async fn deployments(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
     recorder: &Recorder<'_>,
     followed: &Followed,
     since: UnixNanos,
 ) -> Result<(), TopicError> {
+    let Some(options) = &followed.settings.forge else { return Ok(()) };
     // A plain name gets a list of its own, in which no previews bury its deployments. Patterns share the list of all.
-    let patterns = listing.options.deployments.iter();
+    let patterns = options.deployments.iter();
     let environments: BTreeSet<_> = patterns.map(|name| (!name.contains('*')).then_some(name.as_str())).collect();
     let mut found = Vec::new();
     for environment in environments {
-        found.extend(match listing.options.forge {
-            Forge::Github => github::deployments::list(listing, environment, since).await?,
+        found.extend(match listing.client.account.forge {
+            Forge::Github => github::deployments::list(listing, options, environment, since).await?,
             Forge::Gitlab => gitlab::deployments::list(listing, environment, since).await?,
             Forge::Gitea => Vec::new(),
         });
     }
     found.sort_by_key(|deployment| (deployment.at, deployment.id.number));
-    // What runs goes first, so that nothing older seems to run for a moment. Environments get the order of their oldest deployments.
+    // The running deployments go first, so that no older one seems to run for a moment. Environments get the order of their oldest deployments.
     let mut running: BTreeMap<_, _> = found.iter().map(|deployment| (&deployment.environment, deployment)).collect();
     let running: Vec<_> = found.iter().filter_map(|deployment| running.remove(&deployment.environment)).collect();
     let mut outcome = Ok(());

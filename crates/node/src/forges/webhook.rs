@@ -126,7 +126,7 @@ impl<'a> Webhook<'a> {
         let _permit = self.permit()?;
         match (report, self.repository(&RepositoryName::new(path))) {
             // Directives name pull requests of any repository.
-            (Report::PullRequest(pull_request), _) => self.recorder()?.pull_request(&pull_request).await?,
+            (Report::PullRequest(pull_request), _) => _ = self.recorder()?.pull_request(&pull_request).await?,
             (_, None) => {}
             (Report::Push { moved }, Some(followed)) => {
                 followed.pushed();
@@ -172,7 +172,7 @@ impl<'a> Webhook<'a> {
     /// A repository that is connected to one forge ignores its namesake at another.
     fn repository(&self, path: &RepositoryName) -> Option<&'a Arc<Followed>> {
         self.app.repositories.of(self.tenant).iter().find(|followed| match &followed.settings.forge {
-            Some(options) => options.forge == self.forge && options.path == *path,
+            Some(options) => options.account.forge == self.forge && options.path == *path,
             None => {
                 let mut of_queues = followed.queues.iter().filter_map(|queue| queue.settings.repository.as_deref());
                 followed.name.as_ref() == Some(path) || of_queues.any(|name| name.eq_ignore_ascii_case(path.as_str()))

@@ -7,6 +7,7 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use toml::Value;
 
 use super::RepositorySettings;
+use crate::forge_api::account::{Account, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
@@ -49,7 +50,8 @@ pub(crate) fn of_repository(
     if token_file.is_none() && !comment.is_empty() {
         return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
     }
-    Ok(Some(ForgeOptions { forge, api, path, token_file, deployments, comment, poll: settings.poll }))
+    let account = Account::new(forge, api, token_file.map_or(Token::Anonymous, Token::File));
+    Ok(Some(ForgeOptions { account, path, deployments, comment, poll: settings.poll }))
 }
 
 /// The connection that a queue with `checks` implies at a public service.
@@ -58,15 +60,8 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
     let forge = Forge::at(&origin)?;
     let api = ApiAddress::parse(&forge.api_at(&origin)).ok()?;
     let path = path_at(&api, queue.repository.as_deref(), &git.location)?;
-    Some(ForgeOptions {
-        forge,
-        api,
-        path,
-        token_file: git.token_file.clone(),
-        deployments: Vec::new(),
-        comment: Vec::new(),
-        poll: queue.poll,
-    })
+    let account = Account::new(forge, api, git.token_file.clone().map_or(Token::Anonymous, Token::File));
+    Some(ForgeOptions { account, path, deployments: Vec::new(), comment: Vec::new(), poll: queue.poll })
 }
 
 fn patterns(list: &Value) -> Result<Vec<String>, String> {
@@ -131,7 +126,7 @@ mod tests {
         let git = "git = 'https://github.com/acme/web', git_token_file = 'token'";
         assert_eq!(connection(git), Ok(None));
         let connected = connection(&format!("{git}, deployments = ['production']")).unwrap().unwrap();
-        assert_eq!((connected.forge, connected.token_file), (Forge::Github, Some("token".into())));
+        assert_eq!((connected.account.forge, connected.account.token), (Forge::Github, Token::File("token".into())));
         for (checks, is_connected) in [("", false), (", checks = ['ci.yml']", true)] {
             let text = format!("validation.queues = [{{ name = 'a', runner = 'external', {git}{checks} }}]");
             let queue = load(&text).unwrap().validation.queues.remove(0);
@@ -149,7 +144,7 @@ mod tests {
             ("gitea", "http://127.0.0.1:3000/acme/web.git", "http://127.0.0.1:3000/api/v1"),
         ] {
             let connected = connection(&format!("forge = '{forge}', git = '{git}'")).unwrap().unwrap();
-            assert_eq!((connected.api, connected.path.as_str()), (ApiAddress::parse(api).unwrap(), "acme/web"));
+            assert_eq!((connected.account.api, connected.path.as_str()), (ApiAddress::parse(api).unwrap(), "acme/web"));
         }
     }
 
@@ -157,7 +152,10 @@ mod tests {
     #[test]
     fn a_project_in_a_subgroup_is_found_at_a_gitlab_below_a_path() {
         let keys = "forge = 'gitlab', git = 'https://a.example/lab/acme/shop/web.git', forge_api = 'https://a.example/lab/api/v4'";
-        assert_eq!(Forge::Gitlab.path_of(&connection(keys).unwrap().unwrap().path), "/projects/acme%2Fshop%2Fweb");
+        assert_eq!(
+            Forge::Gitlab.path_of(connection(keys).unwrap().unwrap().path.as_str()),
+            "/projects/acme%2Fshop%2Fweb"
+        );
     }
 
     #[test]

@@ -12,8 +12,12 @@ use super::real_platform::listen;
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
+use crate::forge_api::account::{Account, Accounts, Token};
+use crate::forge_api::forge::Forge;
+use crate::http::remote_server::Dialer;
 use crate::http::secret::Secret;
 use crate::platform::system_time;
+use crate::repositories::RepositorySetup;
 use crate::repositories::real_setup::{Mirrors, repositories};
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::options::{QueueOptions, RunnerOptions};
@@ -42,7 +46,7 @@ impl ValidationSetup {
             if let Some(path) = &entry.git.token_file {
                 check_secret_file(format!("repository {name}: git_token_file"), path)?;
             }
-            if let Some(path) = entry.settings.forge.as_ref().and_then(|forge| forge.token_file.as_ref()) {
+            if let Some(Token::File(path)) = entry.settings.forge.as_ref().map(|forge| &forge.account.token) {
                 check_secret_file(format!("repository {name}: forge_token_file"), path)?;
             }
         }
@@ -50,10 +54,11 @@ impl ValidationSetup {
             Some(address) => Some(listen(address).await?),
             None => None,
         };
+        let followed = repositories(&options.repositories, &options.queues, Some(&mut shared.mirrors)).await;
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             environments: options.environments.clone(),
-            repositories: repositories(&options.repositories, &options.queues, Some(&mut shared.mirrors)).await,
+            repositories: shared.with_accounts(followed),
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             forge_secrets: options.forge_secrets.clone(),
             grpc,
@@ -61,10 +66,11 @@ impl ValidationSetup {
     }
 }
 
-/// The resources that queues and webhooks share. Each is made at its first use.
+/// The resources that queues, repositories and webhooks share. Each is made at its first use.
 #[derive(Default)]
 struct Shared {
     mirrors: Mirrors,
+    accounts: Accounts,
     https: OnceCell<Option<Https>>,
 }
 
@@ -79,10 +85,21 @@ impl Shared {
             RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
             RunnerOptions::GithubActions(options) => {
                 check_secret_file(setting("runner: token_file"), &options.token_file)?;
-                Some(Arc::new(GithubActions::new(options.clone(), Arc::new(Tcp), self.https(), Arc::new(system_time))))
+                let account = self.accounts.get(Forge::Github, &options.api, Token::File(options.token_file.clone()));
+                let dialer = Dialer { connector: Arc::new(Tcp), https: self.https() };
+                Some(Arc::new(GithubActions::new(options.clone(), account, dialer, Arc::new(system_time))))
             }
         };
         Ok(QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner))
+    }
+
+    /// Repositories and runners with the same token file get one account, and so one rate limit.
+    fn with_accounts(&mut self, mut repositories: Vec<RepositorySetup>) -> Vec<RepositorySetup> {
+        for options in repositories.iter_mut().filter_map(|repository| repository.settings.forge.as_mut()) {
+            let Account { forge, api, token, .. } = &options.account;
+            options.account = self.accounts.get(*forge, api, token.clone());
+        }
+        repositories
     }
 
     /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.

@@ -9,7 +9,7 @@ use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::net::Connector;
 use plimsoll_dial::https::Https;
-use plimsoll_domain::id::NodeId;
+use plimsoll_domain::id::TenantId;
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::Projections;
@@ -19,11 +19,9 @@ use tokio::task::JoinSet;
 
 use crate::announcements::announcer::announcers;
 use crate::environments::version_url::VersionPoller;
-use crate::forge_api::api::Api;
-use crate::forge_api::rate_limited::RateLimitedClient;
+use crate::forge_api::account::Account;
+use crate::forge_api::client::Client;
 use crate::forges;
-use crate::forges::github::poller::Poller;
-use crate::forges::github::records::LocalLedger;
 use crate::http::app::App;
 use crate::http::remote_server::Dialer;
 use crate::packages::PackageOptions;
@@ -96,31 +94,23 @@ pub(crate) fn start_packages(
 }
 
 /// Starts the pollers of connected repositories, and one for each tenant with a GitHub token, if there are a ledger and a connector.
-pub(crate) fn start_forges(
-    background: &mut Background,
-    app: &App,
-    node: NodeId,
-    connector: Option<Arc<dyn Connector>>,
-) {
+pub(crate) fn start_forges(background: &mut Background, app: &App, connector: Option<&Arc<dyn Connector>>) {
     forges::webhook::register(app);
     let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
-    let warn = |error: &String| tracing::warn!(%error, "forges cannot be polled over HTTPS: the system has no usable certificate authorities");
-    let https = LazyCell::new(|| Https::of_the_system().inspect_err(warn).ok());
-    let dialer = || Dialer { connector: Arc::clone(&connector), https: https.clone() };
-    for poller in forges::poller::pollers(app, ledger, dialer) {
-        background.spawn(poller.run());
+    let clock = app.clock.as_wall_clock();
+    let clients = forge_clients(app, connector);
+    for poller in forges::poller::pollers(ledger, &clock, &app.repositories, &app.github, &app.sources, clients) {
+        background.spawn(async move { poller.run().await });
     }
-    let options = &app.github;
-    for (tenant, token) in &options.tokens {
-        let api = Api::github(options.api.clone(), token, dialer());
-        let client =
-            RateLimitedClient::new(api, tenant.clone(), app.clock.as_wall_clock(), Arc::clone(&app.metrics.github));
-        let records = LocalLedger { ledger: ledger.clone(), node };
-        let poller = Poller::new(client, records, options.poll, options.repositories_of(tenant));
-        let of_queues = app.queues.of(tenant).filter_map(|queue| queue.settings.repository.as_deref());
-        let connected = app.repositories.of(tenant).iter().filter_map(|followed| followed.settings.forge.as_ref());
-        let covered = connected.filter(|forge| options.covers(tenant, forge)).map(|forge| forge.path.as_str());
-        background.spawn(poller.always_polling(of_queues.chain(covered)).run());
+}
+
+/// Makes clients of forges. The certificate authorities are read only if one is needed.
+fn forge_clients(app: &App, connector: &Arc<dyn Connector>) -> impl Fn(&TenantId, &Account) -> Client {
+    let warn = |error: &String| tracing::warn!(%error, "forges cannot be called over HTTPS: the system has no usable certificate authorities");
+    let https = LazyCell::new(move || Https::of_the_system().inspect_err(warn).ok());
+    move |tenant, account| {
+        let dialer = Dialer { connector: Arc::clone(connector), https: https.clone() };
+        Client::new(account.clone(), dialer, app.clock.as_wall_clock()).counted(&app.metrics.github, tenant)
     }
 }
 
@@ -182,10 +172,8 @@ pub(crate) fn start_announcements(
     connector: Option<&Arc<dyn Connector>>,
 ) {
     let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
-    let https = LazyCell::new(|| Https::of_the_system().ok());
-    let dialer = || Dialer { connector: Arc::clone(connector), https: https.clone() };
-    for announcer in announcers(app, ledger, webhooks, dialer) {
-        background.spawn(announcer.run());
+    for announcer in announcers(app, ledger, webhooks, forge_clients(app, connector)) {
+        background.spawn(async move { announcer.run().await });
     }
 }
 

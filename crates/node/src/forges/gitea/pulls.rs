@@ -5,14 +5,14 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::PullRequest;
 
 /// Gitea has no entity tags, so it builds the first page anew for each poll. That is why pages are small.
 const CHANGES: &str = "/pulls?state=all&sort=recentupdate&page=1&limit=20";
 
-pub(crate) async fn list(listing: &mut Listing<'_>, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
+pub(crate) async fn list(listing: &mut Listing, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
     // A pull request that Gitea cannot load is listed as `null`.
     let report = |pull: &Option<Pull>| pull.as_ref()?.report();
     listing.recent(CHANGES, report, |pull_request| pull_request.updated_at < since).await
@@ -54,6 +54,7 @@ impl Pull {
                 .as_deref()
                 .filter(|_| self.merged)
                 .and_then(|id| CommitId::parse(id).ok()),
+            repository: None,
         })
     }
 }

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 
@@ -14,7 +14,7 @@ use crate::forges::report::{Check, link};
 /// between statuses of the same second.
 const LISTED: u64 = 1 << 52;
 
-pub(crate) async fn list(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Vec<Check>, PollError> {
+pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec<Check>, PollError> {
     // Despite its name, this order has the newest first. Without `page`, Gitea ignores `limit`.
     let path = format!("/commits/{commit}/statuses?sort=leastindex&page=1&limit=50");
     let statuses: Vec<Status> = listing.all(&path, identity).await?;

@@ -7,14 +7,14 @@ use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 
 /// Adds the checks of a commit to those `found` for other commits. It reads only the lists that can have one of `names`, as each list
 /// needs a permission of its own.
 pub(crate) async fn list(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
     commit: &CommitId,
     names: &[Label],
     found: &mut Vec<Check>,
@@ -36,7 +36,7 @@ pub(crate) async fn list(
     Ok(())
 }
 
-async fn workflow_runs(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Vec<WorkflowRun>, PollError> {
+async fn workflow_runs(listing: &mut Listing, commit: &CommitId) -> Result<Vec<WorkflowRun>, PollError> {
     #[derive(Clone, Deserialize)]
     struct Page {
         workflow_runs: Vec<WorkflowRun>,
@@ -46,7 +46,7 @@ async fn workflow_runs(listing: &mut Listing<'_>, commit: &CommitId) -> Result<V
         .await
 }
 
-async fn check_suites(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Vec<CheckSuite>, PollError> {
+async fn check_suites(listing: &mut Listing, commit: &CommitId) -> Result<Vec<CheckSuite>, PollError> {
     #[derive(Clone, Deserialize)]
     struct Page {
         check_suites: Vec<CheckSuite>,
@@ -55,7 +55,7 @@ async fn check_suites(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Ve
 }
 
 /// A listed check run does not name its branch. Its suite does, or the workflow run of a job.
-async fn check_runs(listing: &mut Listing<'_>, commit: &CommitId, names: &[&str]) -> Result<Vec<Check>, PollError> {
+async fn check_runs(listing: &mut Listing, commit: &CommitId, names: &[&str]) -> Result<Vec<Check>, PollError> {
     #[derive(Clone, Deserialize)]
     struct Page {
         check_runs: Vec<CheckRun>,

@@ -9,7 +9,8 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::options::ForgeOptions;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::{Listing, filter};
 use crate::forges::report;
 
@@ -21,15 +22,15 @@ const ASKED_MAX: usize = 200;
 
 /// The deployments that have changed since a time, and older ones back to the newest success of each environment.
 pub(crate) async fn list(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
+    options: &ForgeOptions,
     environment: Option<&str>,
     since: UnixNanos,
 ) -> Result<Vec<report::Deployment>, PollError> {
     let is_old = |deployment: &Deployment| UnixNanos::from_rfc3339(&deployment.updated_at) < Some(since);
     let path = format!("/deployments?per_page=100{}", filter("environment", environment));
     let mut deployments: Vec<Deployment> = listing.until(&path, identity, is_old).await?;
-    deployments
-        .retain(|deployment| !deployment.transient_environment && listing.options.counts(&deployment.environment));
+    deployments.retain(|deployment| !deployment.transient_environment && options.counts(&deployment.environment));
     deployments.sort_by_key(|deployment| Reverse(deployment.id));
     let mut found = Vec::new();
     let mut succeeded = BTreeSet::new();

@@ -44,11 +44,11 @@ impl GithubOptions {
         of_tenant.map(|(_, listed)| listed.clone()).collect()
     }
 
-    /// Whether the tenant's poller reads the pull requests of a connected repository, so that the repository's own poller need not.
+    /// Whether the pull requests of a connected repository are polled with `github_tokens`, and so not with the repository's token.
     pub(crate) fn covers(&self, tenant: &TenantId, connected: &ForgeOptions) -> bool {
         let is_listed = |repository| self.repositories_of(tenant).iter().any(|listed| listed.contain(&repository));
-        connected.forge == Forge::Github
-            && connected.api == self.api
+        connected.account.forge == Forge::Github
+            && connected.account.api == self.api
             && self.tokens.iter().any(|(owner, _)| owner == tenant)
             && Repository::parse(connected.path.as_str()).is_some_and(is_listed)
     }

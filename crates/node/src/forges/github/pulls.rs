@@ -5,7 +5,7 @@ use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::PullRequest;
 
@@ -23,7 +23,7 @@ pub(super) struct Listed {
     /// Before the merge, this is a test merge.
     #[serde(default)]
     merge_commit_sha: Option<String>,
-    pub(super) updated_at: String,
+    updated_at: String,
     #[serde(default)]
     base: Option<Base>,
 }
@@ -48,24 +48,34 @@ impl Listed {
         }
     }
 
-    pub(super) fn repository(&self) -> Option<RepositoryId> {
+    fn repository(&self) -> Option<RepositoryId> {
         RepositoryId::parse(self.base.as_ref()?.repo.as_ref()?.id)
     }
 
-    pub(super) fn merge_commit(&self) -> Option<CommitId> {
+    fn merge_commit(&self) -> Option<CommitId> {
         CommitId::parse(self.merge_commit_sha.as_deref()?).ok().filter(|_| self.state() == PullRequestState::Merged)
     }
 
-    fn report(&self) -> Option<PullRequest> {
+    pub(super) fn updated_at(&self) -> Option<UnixNanos> {
+        UnixNanos::from_rfc3339(&self.updated_at)
+    }
+
+    /// The report for the URL that directives use. It names the repository, which may have taken over that URL from another one.
+    pub(super) fn report_as(&self, url: PullRequestUrl) -> Option<PullRequest> {
         Some(PullRequest {
-            url: PullRequestUrl::parse(&self.html_url).ok()?,
+            url,
             state: self.state(),
-            updated_at: UnixNanos::from_rfc3339(&self.updated_at)?,
+            updated_at: self.updated_at()?,
             merge_commit: self.merge_commit(),
+            repository: self.repository(),
         })
+    }
+
+    fn report(&self) -> Option<PullRequest> {
+        Some(PullRequest { repository: None, ..self.report_as(PullRequestUrl::parse(&self.html_url).ok()?)? })
     }
 }
 
-pub(crate) async fn list(listing: &mut Listing<'_>, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
+pub(crate) async fn list(listing: &mut Listing, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
     listing.recent(CHANGES, Listed::report, |pull_request| pull_request.updated_at < since).await
 }

@@ -7,7 +7,7 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 
 /// A repository: `<owner>/<name>` in lower case, of the letters that GitHub allows. It is part of the path of requests.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Repository(String);
+pub(crate) struct Repository(String);
 
 impl Repository {
     fn new(owner: &str, name: &str) -> Option<Self> {

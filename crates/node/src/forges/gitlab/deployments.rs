@@ -8,7 +8,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
 use super::time;
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::{Listing, filter};
 use crate::forges::report::Deployment;
 
@@ -17,7 +17,7 @@ const SUCCESSES: &str =
     "/deployments?status=success&order_by=finished_at&finished_after=2000-01-01T00:00:00Z&sort=desc&per_page=50";
 
 pub(crate) async fn list(
-    listing: &mut Listing<'_>,
+    listing: &mut Listing,
     environment: Option<&str>,
     since: UnixNanos,
 ) -> Result<Vec<Deployment>, PollError> {

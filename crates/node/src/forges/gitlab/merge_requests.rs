@@ -6,11 +6,11 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
 use super::time;
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::PullRequest;
 
-pub(crate) async fn list(listing: &mut Listing<'_>, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
+pub(crate) async fn list(listing: &mut Listing, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
     let path = "/merge_requests?state=all&order_by=updated_at&sort=desc&per_page=100";
     listing.recent(path, MergeRequest::report, |pull_request| pull_request.updated_at < since).await
 }
@@ -43,6 +43,7 @@ impl MergeRequest {
             state,
             updated_at: time::parse(&self.updated_at)?,
             merge_commit: commits.find_map(|id| CommitId::parse(id).ok()).filter(|_| state == PullRequestState::Merged),
+            repository: None,
         })
     }
 }

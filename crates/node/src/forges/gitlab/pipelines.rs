@@ -6,14 +6,14 @@ use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
 use super::time;
-use crate::forge_api::rate_limited::PollError;
+use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 
 /// Its name in `checks`.
 const CHECK: &str = "pipeline";
 
-pub(crate) async fn list(listing: &mut Listing<'_>, commit: &CommitId) -> Result<Vec<Check>, PollError> {
+pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec<Check>, PollError> {
     let mut listed: Vec<Pipeline> =
         listing.all(&format!("/pipelines?sha={commit}&source=push&per_page=100"), identity).await?;
     listed.retain(|pipeline| pipeline.colour().is_some());

@@ -3,7 +3,7 @@
 //! A dispatch has no idempotency key, and the API does not show the inputs of a run. So the workflow puts the attempt's mark into its
 //! `run-name`, by which a run is found if no answer has named it.
 //!
-//! `client` sends requests and explains errors. `resources` has GitHub's JSON and its meaning. `artifact` unpacks the results file.
+//! `client` explains the errors of requests. `resources` has GitHub's JSON and its meaning. `artifact` unpacks the results file.
 
 mod artifact;
 mod client;
@@ -16,10 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderValue, Method, StatusCode, header};
 use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
-use plimsoll_cluster::net::Connector;
-use plimsoll_dial::https::Https;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
@@ -28,10 +26,11 @@ use plimsoll_wire::results_file::ResultsError;
 use serde_json::json;
 
 use self::artifact::ArtifactPage;
-use self::client::{Call, Client, parse, successful};
+use self::client::{Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
+use crate::forge_api::account::Account;
 use crate::forge_api::address::ApiAddress;
-use crate::forge_api::api::error_message;
+use crate::forge_api::client::{Call, error_message};
 use crate::http::remote_server::{Dialer, Keep};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
@@ -59,7 +58,7 @@ pub(crate) struct ActionsOptions {
     pub(crate) token_file: PathBuf,
     /// The branch or tag whose version of the workflow runs.
     pub(crate) reference: String,
-    /// The time between two questions about a run. It must not be zero.
+    /// The time between two polls of a run. It must not be zero.
     pub(crate) poll: Duration,
 }
 
@@ -82,15 +81,9 @@ struct PolledRun {
 }
 
 impl GithubActions {
-    /// `https` is needed if the API is over TLS.
-    pub(crate) fn new(
-        options: ActionsOptions,
-        connector: Arc<dyn Connector>,
-        https: Option<Https>,
-        clock: WallClock,
-    ) -> Self {
-        let dialer = Dialer { connector, https };
-        let client = Client::new(options.api.clone(), options.token_file.clone(), dialer, Arc::clone(&clock));
+    /// `account` is that of the options' API and token file.
+    pub(crate) fn new(options: ActionsOptions, account: Account, dialer: Dialer, clock: WallClock) -> Self {
+        let client = Client::new(account, dialer, Arc::clone(&clock));
         Self { options, client, clock, polled: Mutex::default() }
     }
 
@@ -157,9 +150,12 @@ impl Runner for GithubActions {
         let path = self.workflow_path("/dispatches");
         let reference = &self.options.reference;
         let body = json!({"ref": reference, "inputs": inputs, RUN_DETAILS: true});
-        let mut answer = self.client.send(&path, Call::Post(&body)).await?;
+        let mut answer = self.client.send(&path, Call::Write(&Method::POST, &body)).await?;
         if answer.status.is_client_error() && error_message(&answer).contains(RUN_DETAILS) {
-            answer = self.client.send(&path, Call::Post(&json!({"ref": reference, "inputs": inputs}))).await?;
+            answer = self
+                .client
+                .send(&path, Call::Write(&Method::POST, &json!({"ref": reference, "inputs": inputs})))
+                .await?;
         }
         successful(&answer)?;
         Ok(parse(&answer).ok().map(Dispatched::into_run))
@@ -210,7 +206,10 @@ impl Runner for GithubActions {
     }
 
     async fn cancel(&self, run: &Run) -> Result<(), RunnerError> {
-        let answer = self.client.send(&self.path(&format!("runs/{}/cancel", run.id)), Call::Post(&json!({}))).await?;
+        let answer = self
+            .client
+            .send(&self.path(&format!("runs/{}/cancel", run.id)), Call::Write(&Method::POST, &json!({})))
+            .await?;
         // 409: the run has ended already.
         if answer.status == StatusCode::CONFLICT { Ok(()) } else { successful(&answer) }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response, StatusCode, Uri};
@@ -13,8 +14,9 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use plimsoll_cluster::net::{Connecting, Connector, Stream};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::options::WallClock;
 use serde_json::{Value, json};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// When the tests begin, in seconds since 1970.
 const BEGINS_AT: u64 = 1_776_000_000;
@@ -43,6 +45,8 @@ pub(super) struct World {
     /// The beginning of the addresses of further pages, if clients use another one.
     pub(super) names_itself: Option<String>,
     pub(super) is_down: bool,
+    /// How long each answer takes.
+    pub(super) delay: Duration,
     /// The requests that have come.
     pub(super) asked: Vec<Asked>,
 }
@@ -81,6 +85,7 @@ impl Github {
             failing: None,
             names_itself: None,
             is_down: false,
+            delay: Duration::ZERO,
             asked: Vec::new(),
         };
         Self { begun: Instant::now(), authority: authority.to_owned(), world: Arc::new(Mutex::new(world)) }
@@ -90,7 +95,16 @@ impl Github {
         self.world.lock().unwrap()
     }
 
-    pub(super) fn now(&self) -> UnixNanos {
+    pub(super) fn connector(&self) -> Arc<dyn Connector> {
+        Arc::new(self.clone())
+    }
+
+    pub(super) fn clock(&self) -> WallClock {
+        let github = self.clone();
+        Arc::new(move || github.now())
+    }
+
+    fn now(&self) -> UnixNanos {
         UnixNanos::new(BEGINS_AT * 1_000_000_000 + u64::try_from(self.begun.elapsed().as_nanos()).unwrap())
     }
 
@@ -119,7 +133,13 @@ impl Github {
         let github = self.clone();
         let service = service_fn(move |request: Request<hyper::body::Incoming>| {
             let answer = github.answer(request.uri(), request.headers());
-            async move { Ok::<_, Infallible>(answer) }
+            let delay = github.world().delay;
+            async move {
+                if !delay.is_zero() {
+                    sleep(delay).await;
+                }
+                Ok::<_, Infallible>(answer)
+            }
         });
         tokio::spawn(async move {
             let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;

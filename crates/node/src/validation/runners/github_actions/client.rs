@@ -1,115 +1,59 @@
-//! Calls GitHub's API with the token of a file, and tells whether a failed call may have had an effect.
-
-use std::path::PathBuf;
+//! Calls GitHub's API for a runner, and tells whether a failed call may have had an effect.
 
 use bytes::Bytes;
-use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use http::{Method, StatusCode};
 use plimsoll_domain::ledger::validation::Label;
 use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
-use tokio::sync::Mutex;
 
-use crate::forge_api::address::ApiAddress;
-use crate::forge_api::api::{Api, error_message};
+use crate::forge_api::account::Account;
+use crate::forge_api::client::{self, Call, SendError, error_message, location};
 use crate::forge_api::link_header;
-use crate::forge_api::rate_limit::RateLimit;
-use crate::forge_api::response_class::ResponseClass;
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
-use crate::http::secret::Secret;
 use crate::validation::runner::RunnerError;
 
-/// A renamed repository needs one.
-const REDIRECTS_MAX: usize = 3;
-
-pub(super) struct Client {
-    address: ApiAddress,
-    token_file: PathBuf,
-    dialer: Dialer,
-    clock: WallClock,
-    /// Locked during a request, because GitHub asks for one request after another.
-    session: Mutex<Option<Session>>,
-}
-
-/// The connection and the rate limit of one token.
-struct Session {
-    token: Secret,
-    api: Api,
-    limit: RateLimit,
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum Call<'a> {
-    /// It is conditional if there is an entity tag.
-    Get(Option<&'a HeaderValue>),
-    Post(&'a serde_json::Value),
-}
+pub(super) struct Client(client::Client);
 
 impl Client {
-    pub(super) fn new(address: ApiAddress, token_file: PathBuf, dialer: Dialer, clock: WallClock) -> Self {
-        Self { address, token_file, dialer, clock, session: Mutex::default() }
+    pub(super) fn new(account: Account, dialer: Dialer, clock: WallClock) -> Self {
+        Self(client::Client::new(account, dialer, clock))
     }
 
-    /// Sends a request, and follows a repository that has moved on the same host. Of all statuses, only a rate limit is an error.
+    /// Of all statuses, only that of a rate limit is an error.
     pub(super) async fn send(&self, path: &str, call: Call<'_>) -> Result<Answer, RunnerError> {
-        let mut answer = self.send_once(path, call).await?;
-        for _ in 0..REDIRECTS_MAX {
-            // Not 302: it leads to a download, which must not get the token, and it does not prove that a `POST` had no effect.
-            let moved = text(&answer, &header::LOCATION).filter(|_| matches!(answer.status.as_u16(), 301 | 307 | 308));
-            let Some(path) = moved.and_then(|to| self.address.path_here(to)) else { break };
-            answer = self.send_once(&path, call).await?;
+        match self.0.send(path, call).await {
+            Ok(response) => Ok(response.answer),
+            Err(SendError::TokenFile(error)) => {
+                Err(RunnerError::Refused(Label::new(&format!("cannot read token_file: {error}"))))
+            }
+            Err(SendError::Limited(wait)) => Err(RunnerError::RateLimited(wait)),
+            Err(SendError::Unanswered(error)) => Err(unanswered(&error)),
         }
-        Ok(answer)
     }
 
-    /// Reads the page at `next`, and sets that to the following page. `None` after the last one.
+    /// Reads the page at `next`, and sets `next` to the following page. Returns `None` after the last page.
     pub(super) async fn next_page<Page: DeserializeOwned>(
         &self,
         next: &mut Option<String>,
     ) -> Result<Option<Page>, RunnerError> {
         let Some(path) = next.take() else { return Ok(None) };
         let answer = self.send(&path, Call::Get(None)).await?;
-        // Behind a reverse proxy the link names another host, so only its query is used.
-        let link = text(&answer, &header::LINK).and_then(link_header::next).and_then(|link| link.split_once('?'));
-        *next = path.split('?').next().zip(link).map(|(list, (_, query))| format!("{list}?{query}"));
+        *next = link_header::next_page(&path, &answer.headers);
         parse(&answer).map(Some)
     }
 
     /// The file that a path redirects to. That URL is signed, and does not get the token.
     pub(super) async fn download(&self, path: &str, keep: Keep) -> Result<Bytes, RunnerError> {
-        let answer = self.send(path, Call::Get(None)).await?;
-        let Some(location) = text(&answer, &header::LOCATION) else { return Err(download_failed(answer.status)) };
-        let url = Url::parse(location).ok().filter(|url| url.is_https() || !self.address.is_https());
+        let answer = self.send(path, Call::Download).await?;
+        let Some(location) = location(&answer) else { return Err(download_failed(answer.status)) };
+        let url = Url::parse(location).ok().filter(|url| url.is_https() || !self.0.account.api.is_https());
         let url = url.ok_or_else(|| RunnerError::Refused(Label::new("the download has no https:// URL")))?;
         let download = async {
             let request = url.request(Method::GET).body(Bytes::new())?;
-            self.dialer.open(&url).await?.send(request, keep).await
+            self.0.dialer.open(&url).await?.send(request, keep).await
         };
         let file = download.await.map_err(|error| unanswered(&error))?;
         if file.status.is_success() { Ok(file.body) } else { Err(download_failed(file.status)) }
-    }
-
-    async fn send_once(&self, path: &str, call: Call<'_>) -> Result<Answer, RunnerError> {
-        let mut session = self.session.lock().await;
-        let token = Secret::read(&self.token_file)
-            .map_err(|error| RunnerError::Refused(Label::new(&format!("cannot read token_file: {error}"))))?;
-        session.take_if(|session| session.token != token);
-        let Session { api, limit, .. } = session.get_or_insert_with(|| Session {
-            api: Api::github(self.address.clone(), &token, self.dialer.clone()),
-            token,
-            limit: RateLimit::default(),
-        });
-        if let Some(wait) = limit.wait() {
-            return Err(RunnerError::RateLimited(wait));
-        }
-        let answer = match call {
-            Call::Get(known) => api.get(path, known).await,
-            Call::Post(body) => api.write(Method::POST, path, body).await,
-        };
-        let answer = answer.map_err(|error| unanswered(&error))?;
-        match limit.observe(&answer, (self.clock)()) {
-            ResponseClass::Limited(limit) => Err(RunnerError::RateLimited(limit.wait())),
-            _ => Ok(answer),
-        }
     }
 }
 
@@ -155,8 +99,4 @@ fn unanswered(error: &Unanswered) -> RunnerError {
 
 fn download_failed(status: StatusCode) -> RunnerError {
     RunnerError::Refused(Label::new(&format!("the download was answered with {status}")))
-}
-
-fn text<'a>(answer: &'a Answer, name: &HeaderName) -> Option<&'a str> {
-    answer.headers.get(name)?.to_str().ok()
 }

@@ -1,0 +1,210 @@
+//! Sends requests to a forge's API: one at a time for each token, over one keep-alive connection, and within the rate limit.
+//!
+//! A request has a path and never a host, so the token goes only to the configured API. The caller drives the connection: there is no
+//! background task.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, header};
+use plimsoll_domain::id::TenantId;
+use plimsoll_store::options::WallClock;
+use serde::Deserialize;
+use tokio::time::{Instant, sleep_until};
+
+use super::account::{Account, Session};
+use super::forge::Forge;
+use super::metrics::{GithubMetrics, Outcome};
+use super::response_class::{Allowance, ResponseClass};
+use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered};
+use crate::http::secret::Secret;
+
+/// A page of 100 pull requests has about 2 MB. With the longest texts that GitHub accepts it has 10 MB, and more if they are escaped.
+const BODY: Keep = Keep::UpTo(32 << 20);
+
+/// A repository that was renamed three times is still found.
+const REDIRECTS_MAX: usize = 3;
+
+/// GitHub asks for this pause between two comments, and otherwise answers with a secondary rate limit.
+const GITHUB_COMMENT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The most characters of the forge's own explanation that go into an error.
+const MESSAGE_CHARS_MAX: usize = 200;
+
+/// The version of GitHub's API that the adapter reads. Version 2026-03-10 has no `merge_commit_sha`, so polling would miss merges.
+pub(super) const API_VERSION: &str = "2022-11-28";
+
+/// Sends the requests of an account. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Client {
+    pub(crate) account: Arc<Account>,
+    pub(crate) dialer: Dialer,
+    clock: WallClock,
+    metrics: Option<(Arc<GithubMetrics>, TenantId)>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Call<'a> {
+    /// A `GET`, which is conditional if there is an entity tag.
+    Get(Option<&'a HeaderValue>),
+    /// A `GET` that is answered with a 302 to a file. That URL must not get the token, so the redirect is returned.
+    Download,
+    /// A write is sent only once. After an error it may still have taken effect.
+    Write(&'a Method, &'a serde_json::Value),
+}
+
+/// An answer with any status but that of a rate limit.
+pub(crate) struct Response {
+    pub(crate) answer: Answer,
+    /// The path that has answered, after all redirects.
+    pub(crate) path: String,
+    pub(super) class: ResponseClass,
+}
+
+/// Why there is no [`Response`].
+pub(crate) enum SendError {
+    /// The token file cannot be read, so nothing was sent.
+    TokenFile(io::Error),
+    /// The request had no effect, and may be repeated after this time.
+    Limited(Duration),
+    Unanswered(Unanswered),
+}
+
+impl Client {
+    pub(crate) fn new(account: Account, dialer: Dialer, clock: WallClock) -> Self {
+        Self { account: Arc::new(account), dialer, clock, metrics: None }
+    }
+
+    /// Counts the client's requests if they go to GitHub.
+    pub(crate) fn counted(self, metrics: &Arc<GithubMetrics>, tenant: &TenantId) -> Self {
+        let metrics = (self.account.forge == Forge::Github).then(|| (Arc::clone(metrics), tenant.clone()));
+        Self { metrics, ..self }
+    }
+
+    /// Sends a request, and follows redirects within the API, such as those of a renamed repository.
+    pub(crate) async fn send(&self, path: &str, call: Call<'_>) -> Result<Response, SendError> {
+        let mut response = self.send_once(path.to_owned(), call).await?;
+        for _ in 0..REDIRECTS_MAX {
+            let Some(path) = self.redirect(&response.answer, call) else { break };
+            response = self.send_once(path, call).await?;
+        }
+        Ok(response)
+    }
+
+    /// Whether more than half of the token's rate limit is left. The other half is reserved for the lists of changes.
+    pub(crate) async fn has_plenty(&self) -> bool {
+        let allowance = self.account.shared.session.lock().await.allowance;
+        allowance.is_none_or(|Allowance { remaining, limit }| remaining > limit / 2)
+    }
+
+    /// Waits until the token may write its next comment, in whichever repository.
+    pub(crate) async fn wait_to_comment(&self) {
+        let mut commented_at = self.account.shared.commented_at.lock().await;
+        if let Some(previous) = commented_at.filter(|_| self.account.forge == Forge::Github) {
+            sleep_until(previous + GITHUB_COMMENT_INTERVAL).await;
+        }
+        *commented_at = Some(Instant::now());
+    }
+
+    /// The path that an answer redirects to, if the request may be repeated there.
+    fn redirect(&self, answer: &Answer, call: Call<'_>) -> Option<String> {
+        // A 302 does not prove that a write had no effect.
+        let may_repeat = matches!((answer.status.as_u16(), call), (301 | 307 | 308, _) | (302, Call::Get(_)));
+        let path = self.account.api.path_here(location(answer).filter(|_| may_repeat)?)?;
+        path.strip_prefix(self.account.api.path())?.starts_with('/').then_some(path)
+    }
+
+    async fn send_once(&self, path: String, call: Call<'_>) -> Result<Response, SendError> {
+        let mut session = self.account.shared.session.lock().await;
+        let token = self.account.token.read().map_err(SendError::TokenFile)?;
+        if session.token != token {
+            *session = Session { token, ..Session::default() };
+        }
+        if let Some(wait) = session.limit.wait() {
+            return Err(SendError::Limited(wait));
+        }
+        let answer = self.exchange(&mut session, &path, call).await.map_err(|error| {
+            self.count(if concerns_one_request(&error) { Outcome::Failed } else { Outcome::Unanswered });
+            SendError::Unanswered(error)
+        })?;
+        let class = session.limit.observe(&answer, (self.clock)());
+        self.count(class.outcome());
+        if let Some(allowance) = Allowance::of(&answer.headers) {
+            session.allowance = Some(allowance);
+            if let Some((metrics, tenant)) = &self.metrics {
+                metrics.has_left(tenant, allowance.remaining);
+            }
+        }
+        match class {
+            ResponseClass::Limited(limit) => Err(SendError::Limited(limit.wait())),
+            _ => Ok(Response { answer, path, class }),
+        }
+    }
+
+    async fn exchange(&self, session: &mut Session, path: &str, call: Call<'_>) -> Result<Answer, Unanswered> {
+        let request = self.request(path, call, session.token.as_ref())?;
+        // A write gets a new connection: if the forge had closed the idle one, the outcome would be unknown.
+        if let Some(mut idle) = session.connection.take().filter(|_| !matches!(call, Call::Write(..))) {
+            let answered = idle.send(request.clone(), BODY).await;
+            // If the connection breaks, the forge has most likely closed it while it was idle.
+            if !matches!(answered, Err(Unanswered::Exchange(_))) {
+                session.connection = Some(idle).filter(|_| answered.is_ok());
+                return answered;
+            }
+        }
+        let mut fresh = self.dialer.open(&self.account.api.origin()).await?;
+        let answer = fresh.send(request, BODY).await?;
+        session.connection = Some(fresh);
+        Ok(answer)
+    }
+
+    fn request(&self, path: &str, call: Call<'_>, token: Option<&Secret>) -> Result<Request<Bytes>, http::Error> {
+        let mut request = self.account.api.origin().request(Method::GET).uri(path);
+        // All three forges accept their tokens as bearer tokens.
+        if let Some(token) = token {
+            let mut authorization = HeaderValue::try_from(format!("Bearer {}", token.reveal()))?;
+            authorization.set_sensitive(true);
+            request = request.header(header::AUTHORIZATION, authorization);
+        }
+        request = match self.account.forge {
+            Forge::Github => request
+                .header(header::ACCEPT, "application/vnd.github+json")
+                .header("x-github-api-version", API_VERSION),
+            Forge::Gitlab | Forge::Gitea => request.header(header::ACCEPT, "application/json"),
+        };
+        match call {
+            Call::Get(Some(tag)) => request.header(header::IF_NONE_MATCH, tag).body(Bytes::new()),
+            Call::Get(None) | Call::Download => request.body(Bytes::new()),
+            Call::Write(method, body) => {
+                request.method(method).header(header::CONTENT_TYPE, "application/json").body(body.to_string().into())
+            }
+        }
+    }
+
+    fn count(&self, outcome: Outcome) {
+        if let Some((metrics, _)) = &self.metrics {
+            metrics.count(outcome);
+        }
+    }
+}
+
+/// Whether other requests may still get an answer.
+pub(super) const fn concerns_one_request(error: &Unanswered) -> bool {
+    matches!(error, Unanswered::TooLong(_) | Unanswered::Path(_))
+}
+
+pub(crate) fn location(answer: &Answer) -> Option<&str> {
+    answer.headers.get(header::LOCATION)?.to_str().ok()
+}
+
+/// The forge's own explanation of an error; empty if there is none.
+pub(crate) fn error_message(answer: &Answer) -> String {
+    #[derive(Deserialize)]
+    struct Body {
+        message: String,
+    }
+    let message = serde_json::from_slice::<Body>(&answer.body).map(|body| body.message).unwrap_or_default();
+    message.chars().take(MESSAGE_CHARS_MAX).collect()
+}

@@ -1,0 +1,126 @@
+//! A ledger of one node in memory, with the pull requests of the tenant `acme`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
+
+use futures_util::future::join_all;
+use plimsoll_cluster::clock::NodeClock;
+use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, ConsensusTasks, Peers};
+use plimsoll_domain::id::{NodeId, Region, TenantId};
+use plimsoll_domain::ledger::directives::{
+    Command as Directives, DirectiveId, Event, PullRequest, PullRequestState, PullRequestUrl, WriteDraft,
+};
+use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Expected, Sequence};
+use plimsoll_store::engine::memory::Memory;
+use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
+use plimsoll_store::options::WallClock;
+use plimsoll_wire::peer::NEWEST;
+use plimsoll_wire::peer::ledger::Question;
+
+use super::url;
+
+pub(super) struct Ledger {
+    pub(super) consensus: Consensus,
+    pub(super) tenant: TenantId,
+    members: Arc<Members>,
+    _tasks: ConsensusTasks,
+}
+
+/// A cluster whose version of the protocol can be changed.
+struct Members {
+    alone: Alone,
+    version: AtomicU16,
+}
+
+impl Peers for Members {
+    fn members(&self) -> Vec<(NodeId, Region)> {
+        self.alone.members()
+    }
+
+    fn common_version(&self) -> u16 {
+        self.version.load(Ordering::SeqCst)
+    }
+
+    fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
+        self.alone.ask(node, question)
+    }
+}
+
+impl Ledger {
+    pub(super) async fn leading(clock: WallClock) -> Self {
+        let ledger = Self::without_leader(clock).await;
+        ledger.consensus.form().await.unwrap();
+        ledger
+    }
+
+    pub(super) async fn without_leader(clock: WallClock) -> Self {
+        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
+        tokio::spawn(work.run_as_task(|| std::future::ready(())));
+        let node = NodeId::new(1);
+        let alone = Alone { node, region: Region::parse("eu").unwrap() };
+        let members = Arc::new(Members { alone, version: NEWEST.into() });
+        let peers = Arc::<Members>::clone(&members);
+        let options =
+            ConsensusOptions { node, disk, peers, clock: NodeClock::start(clock), forms_alone: false, seed: 1 };
+        let (consensus, tasks) = Consensus::start(options).await.unwrap();
+        Self { consensus, tenant: TenantId::parse("acme").unwrap(), members, _tasks: tasks }
+    }
+
+    /// With version 0, the ledger accepts no command.
+    pub(super) fn set_version(&self, version: u16) {
+        self.members.version.store(version, Ordering::SeqCst);
+    }
+
+    pub(super) async fn submit(&self, command: Directives) {
+        let (actor, body) = (Actor::parse("ci").unwrap(), CommandBody::Directives(command));
+        let id = self.consensus.draw_command_id();
+        self.consensus.submit(Command { tenant: self.tenant.clone(), actor, id, body }).await.unwrap();
+    }
+
+    /// Directives name pull requests.
+    pub(super) async fn name(&self, repository: &str, numbers: impl IntoIterator<Item = u64>) {
+        join_all(numbers.into_iter().map(|number| self.name_url(url(repository, number)))).await;
+    }
+
+    /// A directive names a pull request, or a client reports a known one as open.
+    pub(super) async fn name_url(&self, url: PullRequestUrl) {
+        if self.pull_request(&url).is_some() {
+            return self.submit(Directives::ReportPullRequest { url, state: PullRequestState::Open }).await;
+        }
+        let some = |text: &str| Some(Some(text.to_owned()));
+        let draft = WriteDraft { goal: some("text"), pr_url: some(url.as_str()), ..WriteDraft::default() };
+        let id = DirectiveId::parse(&blake3::hash(url.as_str().as_bytes()).to_hex()[..16]).unwrap();
+        self.submit(Directives::Put { id, content: draft.into_content().unwrap(), expected: Expected::Unsaid }).await;
+    }
+
+    pub(super) fn pull_request(&self, url: &PullRequestUrl) -> Option<PullRequest> {
+        self.consensus.ledger().pull_request(&self.tenant, url).unwrap()
+    }
+
+    pub(super) fn state(&self, repository: &str, number: u64) -> PullRequestState {
+        self.pull_request(&url(repository, number)).unwrap().state
+    }
+
+    /// The number of reports that have changed a state.
+    pub(super) fn reports(&self) -> usize {
+        let changes_state = |event: &Event| {
+            matches!(event, Event::PullRequestReported { .. } | Event::PullRequestSeen { is_other_state: true, .. })
+        };
+        self.events().filter(changes_state).count()
+    }
+
+    pub(super) fn merges(&self) -> BTreeMap<PullRequestUrl, CommitId> {
+        let merge = |event| if let Event::MergeReported { url, commit } = event { Some((url, commit)) } else { None };
+        self.events().filter_map(merge).collect()
+    }
+
+    fn events(&self) -> impl Iterator<Item = Event> {
+        let page = self.consensus.ledger().events(&self.tenant, Sequence::new(0), (10_000, 1 << 30), |_| true).unwrap();
+        page.events.into_iter().filter_map(|event| match event.event().unwrap().body {
+            EventBody::Directives(event) => Some(event),
+            _ => None,
+        })
+    }
+}
