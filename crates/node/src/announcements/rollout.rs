@@ -38,7 +38,7 @@ pub(super) struct Context {
 pub(super) struct Rollout {
     /// The name under which the consumer knows the environment.
     pub(super) environment: EnvironmentName,
-    /// Whether it has created the environment. It still has `from` if it takes the place of a deleted or hidden one.
+    /// Whether the deployment has created the environment. If that replaces a deleted or hidden environment, there still is a `from`.
     pub(super) is_first: bool,
     pub(super) comparer: Comparer,
     /// The commit that was announced last. The previous entry of the history may be a late report, which was never announced.

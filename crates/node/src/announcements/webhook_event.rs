@@ -65,7 +65,7 @@ pub(super) async fn message(
     Ok(Message { id, kind: DEPLOYED, body: body.to_string().into() })
 }
 
-/// `None` if they are not known.
+/// The changes of a rollout; `None` if they are not known.
 async fn changes(
     context: &Context,
     Rollout { comparer, from, to, is_first, .. }: &Rollout,

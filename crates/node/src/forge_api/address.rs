@@ -11,18 +11,18 @@ use crate::http::remote_server::{Url, plain_address};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiAddress {
     is_https: bool,
-    /// A name or an address, an IPv6 address in brackets.
+    /// A host name or an IP address. An IPv6 address is in brackets.
     host: String,
-    /// The port, where it is said.
+    /// The port, if the URL has one.
     port: Option<u16>,
-    /// What comes before `/repos`; empty, or without a slash at its end.
+    /// The path before `/repos`. It may be empty, and never ends with a slash.
     path: String,
 }
 
-/// A text that is no address of an API.
+/// Why a text is not the address of an API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NotAnApi {
-    /// Not an address, or one with more in it.
+    /// The text is not a URL, or has a user, a query or a fragment.
     #[error("must be an address without user, query and fragment, as https://api.github.com")]
     Form,
     /// Tokens would cross a network in the clear.
@@ -47,18 +47,18 @@ impl ApiAddress {
         Ok(Self { is_https, host, port: authority.port_u16(), path })
     }
 
-    /// Whether it is over TLS.
+    /// Whether the API uses TLS.
     #[must_use]
     pub const fn is_https(&self) -> bool {
         self.is_https
     }
 
-    /// What its paths begin with.
+    /// The prefix of all paths of the API.
     pub(crate) fn path(&self) -> &str {
         &self.path
     }
 
-    /// The URL of its server.
+    /// The URL of the API's server.
     pub(super) fn origin(&self) -> Url {
         let origin = format!("{}://{}", self.scheme(), with_port(&self.host, self.port));
         Url::parse(&origin).expect("the parts come from a valid URL")
@@ -66,12 +66,12 @@ impl ApiAddress {
 
     /// The prefix of the web URLs of this API's pull requests, if it is GitHub's.
     pub(crate) fn web(&self) -> String {
-        // `api.github.com` and `api.<company>.ghe.com` tell of the host behind the dot, an enterprise server of itself.
+        // The web host of `api.github.com` and `api.<company>.ghe.com` lacks the `api.`. An Enterprise Server has one host for both.
         let host = self.host.strip_prefix("api.").filter(|_| self.path.is_empty()).unwrap_or(&self.host);
         format!("{}://{}/", self.scheme(), with_port(host, self.port))
     }
 
-    /// The path and query of an address that the forge gives; `None` where it is of another host.
+    /// The path and query of a URL that the forge has sent; `None` if that URL has another host.
     pub(crate) fn path_here(&self, address: &str) -> Option<String> {
         let uri: Uri = address.parse().ok()?;
         let is_here = match (uri.scheme_str(), uri.authority()) {

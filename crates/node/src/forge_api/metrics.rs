@@ -11,17 +11,17 @@ use crate::metrics::text_format::{counter, gauge};
 /// The outcome of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It brought something new.
+    /// The answer has content.
     Changed,
-    /// Nothing has changed since the last one. It counts for no limit.
+    /// Nothing has changed since the last request. A 304 does not count against the rate limit.
     Unchanged,
     /// The repository has another name.
     Moved,
-    /// The token cannot see it.
+    /// The resource does not exist, or the token cannot see it.
     Absent,
-    /// The token is not known.
+    /// GitHub does not know the token.
     Refused,
-    /// It was over a limit.
+    /// The request was over a rate limit.
     Limited,
     /// GitHub had an error, or rejected the request.
     Failed,
@@ -54,7 +54,7 @@ impl GithubMetrics {
         self.requests[outcome as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// GitHub has told how many requests a tenant's token has left.
+    /// Notes how many requests a tenant's token has left, as GitHub reports.
     pub(crate) fn has_left(&self, tenant: &TenantId, requests: u64) {
         self.remaining.lock().unwrap_or_else(PoisonError::into_inner).insert(tenant.clone(), requests);
     }

@@ -2,7 +2,7 @@
 //!
 //! A request over a limit is 403 or 429. The primary limit counts requests, and `X-RateLimit-Reset` has its end. A secondary limit is about
 //! their rate. `Retry-After` may have the pause, and pauses have to grow while requests are still limited. Any other 403 is about the token:
-//! it may not see what was asked for.
+//! it may not see the resource.
 
 use std::time::Duration;
 
@@ -23,25 +23,25 @@ const DEFAULT_PAUSE: Duration = Duration::from_secs(60);
 /// The meaning of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ResponseClass {
-    /// Here it is.
+    /// The request has succeeded.
     Content,
-    /// It is as it was.
+    /// The resource still has the request's entity tag.
     Unchanged,
-    /// It is elsewhere.
+    /// The resource is at another URL.
     Moved,
-    /// There is no such thing, as far as the token can see.
+    /// The resource does not exist, or the token cannot see it.
     Absent,
-    /// The forge does not answer such a request, whatever the token: what was asked for is gone, or the version of the API is.
+    /// The forge rejects the request with any token: the resource is gone, or the version of the API is.
     Rejected,
-    /// The token is not known, or not any more.
+    /// The token is unknown, expired or revoked.
     Refused,
-    /// No request may come for that long.
+    /// The request was over a rate limit.
     Limited(Limit),
     /// The forge cannot answer now.
     Failed,
 }
 
-/// Which limit a request was over, and how long the forge wants none.
+/// The limit that a request was over, and the pause that the forge asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Limit {
     /// The token has no requests left.
@@ -58,7 +58,7 @@ impl Limit {
 }
 
 impl ResponseClass {
-    /// Reads an answer that has come at `now`.
+    /// Classifies an answer that has arrived at `now`.
     pub(super) fn of(status: StatusCode, headers: &HeaderMap, body: &[u8], now: UnixNanos) -> Self {
         match status.as_u16() {
             200..=202 | 204 => Self::Content,
@@ -106,14 +106,14 @@ impl Allowance {
     }
 }
 
-/// How long no request may come, by the headers of an answer.
+/// The pause that the headers of an answer ask for.
 pub(super) fn limited(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
     let retry_after = number(headers, header::RETRY_AFTER.as_str());
     let retry_after = retry_after.map(|seconds| bounded(Duration::from_secs(seconds), RETRY_AFTER_MAX));
     retry_after.max(exhausted(headers, now))
 }
 
-/// How long the token has no requests; `None` where it has some.
+/// The time until the primary limit is reset; `None` if the token has requests left.
 fn exhausted(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
     if rate_limit(headers, "remaining") != Some(0) {
         return None;

@@ -22,7 +22,7 @@ use crate::reports::is_news;
 use crate::repositories::followed::Followed;
 use crate::validation::queue_handle::QueueHandle;
 
-/// Events are shown as JSON, which has no exact numbers above this.
+/// Events are shown as JSON, which has no exact integers above this value.
 const ID_MAX: u64 = (1 << 53) - 1;
 
 /// Other tasks get their turn after this many pull requests were read, which takes some milliseconds.
@@ -51,11 +51,11 @@ pub(super) enum RecordError {
     Id,
 }
 
-/// Where a check stands with a queue.
+/// Whether a check counts for a queue.
 #[derive(PartialEq, Eq)]
 pub(super) enum Relevance {
     Counts,
-    /// It names no branch, and its commit is not on the queue's line, or not yet.
+    /// The check names no branch, and its commit is not on the queue's line, or not yet.
     OffTheLine,
     Unrelated,
 }

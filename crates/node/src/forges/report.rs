@@ -38,7 +38,7 @@ pub(crate) struct PullRequest {
 /// A check that has passed or failed. Adapters drop pending and cancelled runs, and those of forks and pull requests.
 pub(crate) struct Check {
     pub(super) commit: CommitId,
-    /// The branch whose push has started it; `None` for a commit status, which does not tell.
+    /// The branch whose push has started the check; `None` for a commit status, which does not tell.
     pub(super) branch: Option<String>,
     pub(super) result: CheckResult,
 }
@@ -50,7 +50,7 @@ pub(crate) struct Deployment {
     /// The forge's name for the environment.
     pub(super) environment: String,
     pub(super) commit: CommitId,
-    /// Where people find the environment.
+    /// The URL of the environment.
     pub(super) url: Option<String>,
 }
 

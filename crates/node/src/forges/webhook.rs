@@ -163,7 +163,7 @@ impl<'a> Webhook<'a> {
 
     async fn record_check(&self, queue: &Arc<QueueHandle>, check: &Check) -> Result<(), ApiError> {
         if relevance(queue, check).await? == Relevance::OffTheLine {
-            // It may have overtaken its push.
+            // The check may have overtaken the push of its commit.
             read_branch(queue, STATUS_WAIT_MAX).await;
         }
         Ok(self.recorder()?.check(queue, check).await?)
@@ -181,7 +181,7 @@ impl<'a> Webhook<'a> {
     }
 }
 
-/// The reading continues after `wait_max`. The queue shows its errors, which the forge could do nothing about.
+/// Git continues to read the branch after `wait_max`. The queue shows any error, as the forge could do nothing about it.
 async fn read_branch(queue: &Arc<QueueHandle>, wait_max: Duration) {
     drop(timeout(wait_max, refresh(queue)).await);
 }

@@ -6,7 +6,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The most bytes of one.
+/// The most bytes of a secret in a setting.
 pub(crate) const BYTES_MAX: usize = 256;
 
 /// The most bytes of a file with a secret. Tokens of GitHub Apps can have several hundred.
@@ -23,7 +23,7 @@ impl Secret {
         Self::parse_up_to(BYTES_MAX, text)
     }
 
-    /// The same for a secret that may be longer.
+    /// Like [`Secret::parse`], with another limit of the length.
     pub(crate) fn parse_up_to(bytes_max: usize, text: &str) -> Option<Self> {
         let is_printable = text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
         ((1..=bytes_max).contains(&text.len()) && is_printable).then(|| Self(text.into()))
@@ -39,7 +39,7 @@ impl Secret {
         })
     }
 
-    /// The token of `user:token`, or else all of it.
+    /// The token of `user:token`, or else the whole secret.
     pub(crate) fn without_user(&self) -> Self {
         self.0.split_once(':').map_or_else(|| self.clone(), |(_, token)| Self(token.into()))
     }

@@ -10,7 +10,7 @@ pub(crate) fn is_signed(secret: &Secret, body: &[u8], signature: &Signature) -> 
     hmac::verify(&key(secret), body, &signature.0).is_ok()
 }
 
-/// What a delivery is signed with: HMAC-SHA256 of its body.
+/// The HMAC-SHA256 of a delivery's body.
 pub(crate) struct Signature([u8; 32]);
 
 impl Signature {

@@ -106,7 +106,7 @@ impl WorkflowRunEvent {
 struct WorkflowRun {
     id: u64,
     check_suite_id: Option<u64>,
-    /// Such as `.github/workflows/ci.yml`, at times with `@` and a ref after it.
+    /// The workflow's file, such as `.github/workflows/ci.yml`, sometimes with `@` and a ref after it.
     path: Option<String>,
     event: String,
     head_sha: String,
@@ -185,7 +185,7 @@ struct GithubApp {
 }
 
 impl CheckRun {
-    /// Whether it is a job of GitHub Actions.
+    /// Whether the check run is a job of GitHub Actions.
     fn is_job(&self) -> bool {
         self.app.as_ref().is_some_and(|app| app.slug.as_deref() == Some("github-actions"))
     }

@@ -1,4 +1,4 @@
-//! GitHub's deployments. One runs from its status `success`, whatever statuses follow.
+//! GitHub's deployments. A deployment runs from its status `success`, whatever statuses follow.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

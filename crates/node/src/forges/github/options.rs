@@ -19,13 +19,13 @@ const REPOSITORIES_MAX: usize = 10_000;
 /// The settings `github_…`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GithubOptions {
-    /// Where its REST API is.
+    /// The address of GitHub's REST API.
     pub api: ApiAddress,
     /// The token of each tenant whose pull requests are polled.
     pub tokens: Vec<(TenantId, Secret)>,
     /// The repositories to poll.
     pub repositories: Vec<(TenantId, ListedRepositories)>,
-    /// What webhooks are signed with. A tenant may have several, while it changes them.
+    /// The secrets that sign webhooks. A tenant may have several while it rotates them.
     pub secrets: Vec<(TenantId, Secret)>,
     /// The polling interval of each repository.
     pub poll: Duration,
@@ -53,7 +53,7 @@ impl GithubOptions {
             && Repository::parse(connected.path.as_str()).is_some_and(is_listed)
     }
 
-    /// A tenant that has a token, and nothing to ask for.
+    /// A tenant that has a token, but no repository to poll.
     pub(crate) fn tenant_without_repositories(&self) -> Option<&TenantId> {
         self.tokens.iter().map(|(tenant, _)| tenant).find(|tenant| self.repositories_of(tenant).is_empty())
     }
@@ -75,7 +75,7 @@ pub(crate) fn secrets(text: &str) -> Result<Vec<(TenantId, Secret)>, String> {
     }
 }
 
-/// The same, with one for each tenant.
+/// Like [`secrets`], but a tenant may have only one token.
 pub(crate) fn tokens(text: &str) -> Result<Vec<(TenantId, Secret)>, String> {
     let tokens = secrets(text)?;
     for (place, (tenant, _)) in tokens.iter().enumerate() {

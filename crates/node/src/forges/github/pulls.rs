@@ -9,7 +9,7 @@ use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::PullRequest;
 
-/// The list of changes.
+/// The list of all pull requests, the latest change first.
 pub(super) const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";
 
 /// A pull request, as lists and single answers have it.
@@ -28,7 +28,7 @@ pub(super) struct Listed {
     base: Option<Base>,
 }
 
-/// Where a pull request is to be merged.
+/// The target of a pull request.
 #[derive(Debug, Clone, Deserialize)]
 struct Base {
     repo: Option<ListedRepository>,

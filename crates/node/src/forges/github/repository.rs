@@ -24,7 +24,7 @@ impl Repository {
         text.split_once('/').and_then(|(owner, name)| Self::new(owner, name))
     }
 
-    /// The address of one of its pull requests, as the ledger has it.
+    /// The URL of one of its pull requests, as the ledger has it.
     pub(super) fn pull_request(&self, web: &str, number: u64) -> Option<PullRequestUrl> {
         PullRequestUrl::parse(&format!("{web}{self}/pull/{number}")).ok()
     }
@@ -40,7 +40,7 @@ impl fmt::Display for Repository {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedRepositories {
     owner: String,
-    /// `None` for all.
+    /// `None` for all repositories of the owner.
     name: Option<String>,
 }
 
@@ -53,7 +53,7 @@ impl ListedRepositories {
         Some(Self { owner, name: Some(name).filter(|name| name != "*") })
     }
 
-    /// Whether a repository is one of them.
+    /// Whether the entry lists a repository.
     pub(super) fn contain(&self, repository: &Repository) -> bool {
         let parts = repository.0.split_once('/');
         parts.is_some_and(|(owner, name)| owner == self.owner && self.name.as_ref().is_none_or(|listed| listed == name))
@@ -75,7 +75,7 @@ fn read(web: &str, url: &str) -> Option<(Repository, u64)> {
     let parts: Vec<&str> = url.strip_prefix(web)?.split('/').collect();
     let [owner, name, "pull", digits] = parts[..] else { return None };
     let number: u64 = digits.parse().ok()?;
-    // With zeros before it, it would be another address in the ledger.
+    // With leading zeros, the number would be another URL in the ledger.
     (number.to_string() == digits).then_some((Repository::new(owner, name)?, number))
 }
 

@@ -122,7 +122,7 @@ async fn receive_pull_request(
     Ok(())
 }
 
-/// GitHub's name for the delivery, which a redelivery has too.
+/// GitHub's id of the delivery, which a redelivery has too.
 fn delivery_key(headers: &HeaderMap) -> Option<IdempotencyKey> {
     let name = headers.get("x-github-delivery")?.to_str().ok()?;
     IdempotencyKey::parse(format!("github:{name}")).ok()

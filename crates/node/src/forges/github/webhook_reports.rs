@@ -1,14 +1,14 @@
 //! Which pull requests of the ledger a webhook is about.
 //!
-//! Directives keep the address that they were written with. After a repository was renamed, GitHub tells the new one. The ledger notes under
-//! which addresses it has seen a repository, by the number that GitHub gives it. So a report counts for each of them.
+//! A directive keeps the URL that it was written with, but GitHub reports the new URL once a repository is renamed. The ledger stores the
+//! URLs of each repository by GitHub's id of it, so a report counts for all of those URLs.
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{News, PullRequest, PullRequestUrl, Report};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 
-/// The reports to record for one of GitHub, each with its news. With `is_of_state`, the pull request has come to another state: this is
-/// recorded even if no directive has named it yet.
+/// The reports to record for a report from GitHub, each with its news. With `is_of_state`, the state of the pull request has changed, which
+/// is recorded even if no directive has named the pull request yet.
 pub(crate) fn reports(
     ledger: &Ledger,
     tenant: &TenantId,
@@ -34,7 +34,7 @@ pub(crate) fn reports(
     Ok(found)
 }
 
-/// The addresses for which the merge commit of a report is recorded: its own, unless directives mean another repository by it, and former ones.
+/// The URLs for which a merge commit is recorded: the report's own, unless directives mean another repository by it, and the former URLs.
 pub(crate) fn merged_urls(
     ledger: &Ledger,
     tenant: &TenantId,

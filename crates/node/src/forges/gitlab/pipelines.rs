@@ -10,7 +10,7 @@ use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 
-/// Its name in `checks`.
+/// The name of the pipeline in `checks`.
 const CHECK: &str = "pipeline";
 
 pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec<Check>, PollError> {

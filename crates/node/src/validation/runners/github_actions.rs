@@ -76,7 +76,7 @@ struct PolledRun {
     /// An answer of 304 does not count against the primary rate limit.
     entity_tag: HeaderValue,
     status: RunStatus,
-    /// Known if the run has failed: its status takes the list of its jobs.
+    /// The job that explains a failed run. Finding the status of such a run reads its jobs anyway.
     decisive_job: Option<u64>,
 }
 
