@@ -121,3 +121,21 @@ tests:
               section: docs/operate/troubleshooting.md#plimsollchangewaits
       - alertname: PlimsollChangeWaits
         eval_time: 85m
+
+  - name: a panic alerts with the name of its product, although the task restarts between two scrapes
+    interval: 1m
+    input_series:
+      - series: plimsoll_product_failures_total{job="plimsoll", instance="eu", product="repositories"}
+        values: 0x4 1x20
+      - series: plimsoll_product_failures_total{job="plimsoll", instance="eu", product="ledger"}
+        values: 0x25
+    alert_rule_test:
+      - alertname: PlimsollProductFails
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: plimsoll, instance: eu, product: repositories}
+            exp_annotations:
+              summary: "A task of repositories has panicked on eu. Posts and cursors go on"
+              section: docs/operate/troubleshooting.md#plimsollproductfails
+      - alertname: PlimsollProductFails
+        eval_time: 20m

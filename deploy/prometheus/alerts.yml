@@ -310,6 +310,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} has damaged files of packages"
           section: docs/operate/troubleshooting.md#plimsolldamagedfiles
 
+      - alert: PlimsollProductFails
+        expr: increase(plimsoll_product_failures_total[10m]) > 0
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A task of {{ $labels.product }} has panicked on {{ $labels.instance }}. Posts and cursors go on"
+          section: docs/operate/troubleshooting.md#plimsollproductfails
+
       - alert: PlimsollLogLinesLost
         expr: increase(plimsoll_log_lines_lost_total[10m]) > 0
         for: 1m

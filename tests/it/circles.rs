@@ -1,4 +1,6 @@
 //! Up to three files of one folder may import each other. Otherwise imports have no circles, so a crate can be read bottom-up.
+//!
+//! In `node`, whole modules have no circles either: if any file of a product uses another product, no file of that one uses the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,11 +15,14 @@ type Module = Vec<String>;
 /// The most files that may import each other.
 const CIRCLE_FILES_MAX: usize = 3;
 
+/// The modules of `node` that name no product.
+const KERNEL: [&str; 5] = ["http", "metrics", "platform", "settings", "tasks"];
+
 /// Modules that only tests compile.
 const TEST_MODULES: [&str; 4] = ["tests", "laws", "conformance", "fake_node"];
 
-#[test]
-fn import_circles_are_small_and_stay_in_their_folder() {
+/// The files of each crate, without its tests.
+fn crates() -> BTreeMap<String, BTreeMap<Module, String>> {
     let mut crates: BTreeMap<String, BTreeMap<Module, String>> = BTreeMap::new();
     for path in tracked(&["rs"]) {
         let Some((name, file)) = path.split_once("/src/") else { continue };
@@ -26,6 +31,45 @@ fn import_circles_are_small_and_stay_in_their_folder() {
             crates.entry(name.to_owned()).or_default().insert(module, fs::read_to_string(root().join(&path)).unwrap());
         }
     }
+    crates
+}
+
+#[test]
+fn the_modules_of_the_node_have_no_circle() {
+    let found = circles(&module_imports(&crates()["crates/node"]));
+    assert!(found.is_empty(), "these modules use each other: {found:?}");
+}
+
+#[test]
+fn the_kernel_of_the_node_uses_no_product() {
+    let imports = module_imports(&crates()["crates/node"]);
+    for module in KERNEL {
+        let products: Vec<_> = imports[module].iter().filter(|used| !KERNEL.contains(&used.as_str())).collect();
+        assert!(products.is_empty(), "{module} uses {products:?}");
+    }
+}
+
+#[test]
+fn a_circle_of_modules_is_found_through_grouped_imports_and_reexports() {
+    let has_circle = |in_b: &str| {
+        let files = [
+            ("a", "pub use crate::top::Setup;"),
+            ("a/x", ""),
+            ("b", ""),
+            ("b/y", in_b),
+            ("top", "use crate::b::Item;"),
+        ];
+        let files = files.into_iter().chain([("c/z", "use super::super::b::Item;"), ("c", "")]);
+        !circles(&module_imports(&files.map(|(file, text)| (module_of(file), text.to_owned())).collect())).is_empty()
+    };
+    assert!(!has_circle("use crate::{a::x::Item, b};"));
+    assert!(has_circle("use crate::{a::x::Item, c::{self, z}};"));
+    assert!(has_circle("use crate::a::{x::Item, Setup};"));
+}
+
+#[test]
+fn import_circles_are_small_and_stay_in_their_folder() {
+    let crates = crates();
     assert!(crates.contains_key("crates/node") && crates.contains_key("sim"));
     let found: Vec<_> = crates
         .iter()
@@ -47,20 +91,60 @@ fn the_rule_tells_allowed_circles_from_forbidden_ones() {
     assert!(is_forbidden(&["a/w", "a/x", "a/y", "a/z"]));
 }
 
-/// The strongly connected components of a crate's imports that break the rule.
-fn forbidden_circles(files: &BTreeMap<Module, String>) -> BTreeSet<Vec<&Module>> {
+/// The circles among a crate's files that break the rule.
+fn forbidden_circles(files: &BTreeMap<Module, String>) -> Vec<Vec<&Module>> {
     let file_of =
         |path: Module| (0..=path.len()).rev().find_map(|length| Some(files.get_key_value(&path[..length])?.0));
-    let mut reaches: BTreeMap<&Module, BTreeSet<&Module>> =
-        files.iter().map(|(file, text)| (file, paths(text, file).into_iter().filter_map(file_of).collect())).collect();
-    // Warshall's transitive closure.
-    for via in files.keys() {
-        let further = reaches[via].clone();
-        reaches.values_mut().filter(|reached| reached.contains(via)).for_each(|reached| reached.extend(&further));
+    let imports = imports(files).map(|(file, paths)| (file, paths.into_iter().filter_map(file_of).collect())).collect();
+    circles(&imports)
+        .into_iter()
+        .filter(|circle| circle.len() > CIRCLE_FILES_MAX || !is_in_one_folder(circle))
+        .collect()
+}
+
+/// The top-level modules that each top-level module uses.
+fn module_imports(files: &BTreeMap<Module, String>) -> BTreeMap<String, BTreeSet<String>> {
+    let mut modules: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (file, paths) in imports(files).filter(|(file, _)| !file.is_empty()) {
+        let used = paths.into_iter().filter_map(|path| path.into_iter().next());
+        modules.entry(file[0].clone()).or_default().extend(used);
     }
+    modules
+}
+
+/// The paths that each file uses. A file that only re-exports a name for outside programs does not use it, but whoever imports the name does.
+fn imports(files: &BTreeMap<Module, String>) -> impl Iterator<Item = (&Module, Vec<Module>)> {
+    let is_reexport = |line: &&str| line.starts_with("pub use crate::") && line.ends_with(';');
+    let mut origins = BTreeMap::new();
+    for (file, text) in files {
+        for origin in text.lines().filter(is_reexport).flat_map(|line| paths(line, file)) {
+            origins.insert([file.as_slice(), &origin[origin.len() - 1..]].concat(), origin);
+        }
+    }
+    files.iter().map(move |(file, text)| {
+        let code: Vec<&str> = text.lines().filter(|line| !is_reexport(line)).collect();
+        let origin = |path: Module| {
+            origins.iter().find(|(name, _)| path.starts_with(name)).map_or(path.clone(), |(_, origin)| origin.clone())
+        };
+        (file, paths(&code.join("\n"), file).into_iter().map(origin).collect())
+    })
+}
+
+/// The strongly connected components with more than one member, each sorted.
+fn circles<Name: Ord + Clone>(imports: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeSet<Vec<Name>> {
+    let mut reaches = imports.clone();
+    // Warshall's transitive closure.
+    for via in imports.keys() {
+        let further = reaches[via].clone();
+        reaches
+            .values_mut()
+            .filter(|reached| reached.contains(via))
+            .for_each(|reached| reached.extend(further.clone()));
+    }
+    let leads_to = |from: &Name, to: &Name| reaches.get(from).is_some_and(|reached| reached.contains(to));
     let circle_of =
-        |file: &Module| reaches[file].iter().copied().filter(|other| reaches[other].contains(file)).collect::<Vec<_>>();
-    files.keys().map(circle_of).filter(|circle| circle.len() > CIRCLE_FILES_MAX || !is_in_one_folder(circle)).collect()
+        |name: &Name| reaches[name].iter().filter(|other| leads_to(other, name)).cloned().collect::<Vec<_>>();
+    imports.keys().map(circle_of).filter(|circle| circle.len() > 1).collect()
 }
 
 /// `a.rs` counts as part of the folder `a`. It sorts before the files in there.

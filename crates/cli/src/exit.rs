@@ -100,6 +100,7 @@ mod tests {
                 | Kind::UploadUnreachable
                 | Kind::Internal
                 | Kind::NotReady
+                | Kind::ProductUnavailable
                 | Kind::LedgerNotFormed
                 | Kind::MemberDisagrees
                 | Kind::NoMajority

@@ -305,6 +305,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
             "Compare the clocks of the writer and the node. The same command succeeds once that time has come."
         }
         Some(Kind::NoMajority) => "See which members are missing: plimsoll status",
+        Some(Kind::ProductUnavailable) => "Try another node with --url. plimsoll status shows what this one runs.",
         Some(Kind::NotReady) => "The same command may succeed later; plimsoll status shows the reason.",
         Some(Kind::NotYetReplicated) => "Wait longer: --wait accepts up to 60 seconds.",
         _ if error.is_transient() => "The same command may succeed later.",

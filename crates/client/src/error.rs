@@ -245,6 +245,7 @@ fn problem_outcome(problem: &Problem) -> Outcome {
             | Kind::UnverifiableRef
             | Kind::Overloaded
             | Kind::NotYetReplicated
+            | Kind::ProductUnavailable
             | Kind::LedgerNotFormed
             | Kind::MemberDisagrees
             | Kind::UpgradeNeeded

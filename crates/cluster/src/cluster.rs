@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use crate::blobs::BlobStore;
 use crate::clock::NodeClock;
-use crate::consensus::{self, Consensus, ConsensusOptions, ConsensusTasks, Unanswered};
+use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
 use crate::context::Context;
 use crate::members::clock_fence;
 use crate::members::handing_on::{self, HandedOn};
@@ -62,11 +62,7 @@ impl Cluster {
     }
 
     /// Starts Raft on this node. `seed` must differ from start to start.
-    pub async fn start_ledger(
-        &self,
-        disk: LedgerDisk,
-        seed: u64,
-    ) -> Result<(Consensus, ConsensusTasks), consensus::StartError> {
+    pub async fn start_ledger(&self, disk: LedgerDisk, seed: u64) -> Result<Consensus, consensus::StartError> {
         let context = &self.context;
         let options = ConsensusOptions {
             node: context.node(),
@@ -76,10 +72,10 @@ impl Cluster {
             forms_alone: context.seeds.addresses.is_empty() && context.roster.is_empty(),
             seed,
         };
-        let (consensus, tasks) = Consensus::start(options).await?;
+        let consensus = Consensus::start(options).await?;
         // A node starts its ledger only once.
         let _ = context.ledger.set(consensus.downgrade());
-        Ok((consensus, tasks))
+        Ok(consensus)
     }
 
     /// Starts to serve this node's files to its peers, and to keep `copies` replicas of each.

@@ -41,17 +41,19 @@ mod split_brain;
 mod state_machine;
 mod status;
 mod submitting;
+mod tasks;
 mod timing;
 mod translate;
 mod voters;
 
 pub use error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 pub(crate) use handle::WeakConsensus;
-pub use handle::{Consensus, ConsensusOptions, ConsensusTasks};
+pub use handle::{Consensus, ConsensusOptions};
 pub use leases::{LEASE_MAX, Leases, OUTPUT_BYTES_MAX};
 pub use peers::{Alone, Asking, Peers, Unanswered};
 pub use state_machine::Progress;
 pub use status::{LedgerState, LedgerStatus};
+pub use tasks::ConsensusTask;
 pub use timing::Timing;
 
 #[cfg(test)]

@@ -7,8 +7,29 @@
 //! - `commenter` keeps one comment on each pull request, with the text of `comment`.
 //! - `webhook_event` makes `environment.deployed`.
 
-pub(crate) mod announcer;
+mod announcer;
 mod comment;
 mod commenter;
 mod rollout;
 mod webhook_event;
+
+use std::sync::Arc;
+
+use crate::environments::state::AllEnvironments;
+use crate::forges::state::Forges;
+use crate::http::remote_server::Dialer;
+use crate::tasks::supervisor::Supervisor;
+use crate::validation::leader::webhooks::Webhook;
+
+pub(crate) fn start(
+    supervisor: &mut Supervisor,
+    forges: &Forges,
+    environments: &Arc<AllEnvironments>,
+    webhooks: &[Arc<Webhook>],
+    dialer: Option<&Dialer>,
+) {
+    let (Some(ledger), Some(dialer)) = (&forges.app.ledger, dialer) else { return };
+    for announcer in announcer::announcers(forges, environments, ledger, webhooks, dialer) {
+        supervisor.spawn("announcements", Arc::new(announcer), async |announcer| announcer.run().await);
+    }
+}

@@ -6,3 +6,4 @@ pub(crate) mod member_metrics;
 pub mod members_file;
 pub(crate) mod own_program;
 pub(crate) mod routes;
+pub(crate) mod state;

@@ -26,8 +26,8 @@ use plimsoll_store::directory::{Directory, EngineKind};
 use plimsoll_wire::peer::v1::SPOKEN;
 use thiserror::Error;
 
-use crate::settings::MIB;
-pub use crate::settings::{SEEDS_MAX, Setting};
+use crate::settings::{MIB, flag_of, variable_of};
+pub use crate::settings::{SEEDS_MAX, VARIABLE_PREFIX};
 pub use loading::{Sources, unknown_variables};
 pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
 use validation_options::ValidationOptions;
@@ -38,9 +38,6 @@ pub use crate::http::cors::CorsOrigins;
 use crate::http::rate_limits::Rate;
 use crate::node_options::NodeOptions;
 use crate::packages::PackageOptions;
-
-/// The prefix of the environment variables of settings.
-pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
 
 /// The tenant of anonymous reads if no token is configured, and no setting names a tenant.
 const LONE_TENANT: &str = "default";
@@ -118,6 +115,19 @@ pub struct Config {
     pub log_format: LogFormat,
     /// The levels of the log.
     pub log: String,
+}
+
+/// A setting of a node.
+pub type Setting = crate::settings::Setting<Config>;
+
+impl Setting {
+    fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
+        (self.set)(config, text).map_err(|rule| self.broken(rule, origin))
+    }
+
+    fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
+        ConfigError::Invalid { setting: self.key, origin: origin.clone(), rule }
+    }
 }
 
 /// The tenant that requests without a token may read.
@@ -238,8 +248,8 @@ struct SettingName<'a> {
 impl fmt::Display for SettingName<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.origin {
-            Origin::Variable => formatter.write_str(&crate::settings::variable_of(self.setting)),
-            Origin::Flag => write!(formatter, "--{}", crate::settings::flag_of(self.setting)),
+            Origin::Variable => formatter.write_str(&variable_of(self.setting)),
+            Origin::Flag => write!(formatter, "--{}", flag_of(self.setting)),
             Origin::File(path) => write!(formatter, "{}: {}", path.display(), self.setting),
         }
     }

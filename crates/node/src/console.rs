@@ -42,13 +42,14 @@ use self::view::View;
 use self::visit::Visit;
 use crate::http::app::App;
 use crate::http::extract::accepted;
+use crate::repositories::all::Repositories;
 
 /// Nothing inline, and nothing from elsewhere.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The routes of the console. `api` has those of the HTTP API.
-pub(super) fn router(api: Router<App>, app: &App) -> Router {
+/// The routes of the console. `api` makes those of the HTTP API for a handle to the kernel.
+pub(super) fn router(app: &App, repositories: Repositories, api: impl FnOnce(&App) -> Router) -> Router {
     let mut router = Router::new();
     for (path, view) in View::ALL {
         router = router.route(path, get(move |State(console), head| show(console, view, head)));
@@ -64,7 +65,7 @@ pub(super) fn router(api: Router<App>, app: &App) -> Router {
         .route(links::DOWNLOAD, get(downloads::download))
         .route(links::LOG, get(downloads::log))
         .layer(map_response(protect))
-        .with_state(Arc::new(Console::new(api, app)))
+        .with_state(Arc::new(Console::new(app, repositories, api)))
 }
 
 /// The methods and paths that have metrics of their own.

@@ -10,5 +10,6 @@ mod reported_commit;
 mod reported_image;
 pub(crate) mod routes;
 pub(crate) mod settings;
+pub(crate) mod state;
 pub(crate) mod version_url;
 pub(crate) mod view;

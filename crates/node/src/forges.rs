@@ -20,5 +20,26 @@ pub(crate) mod poller;
 mod recorder;
 mod report;
 pub(crate) mod settings;
+pub(crate) mod state;
 mod topic;
 pub(crate) mod webhook;
+
+use std::sync::Arc;
+
+use self::state::{FORGES, Forges};
+use crate::http::remote_server::Dialer;
+use crate::tasks::supervisor::Supervisor;
+
+/// Starts a poller for each token, if there are a ledger and a way to other servers.
+pub(crate) fn start(forges: &Forges, supervisor: &mut Supervisor, dialer: Option<&Dialer>) {
+    webhook::register(forges);
+    let Forges { app, github, repositories, reports, .. } = forges;
+    let (Some(ledger), Some(dialer)) = (&app.ledger, dialer) else { return };
+    let clock = app.clock.as_wall_clock();
+    let pollers = poller::pollers(ledger, &clock, repositories, github, &reports.sources, |tenant, account| {
+        forges.client(tenant, account, dialer)
+    });
+    for poller in pollers {
+        supervisor.spawn(FORGES, Arc::new(poller), async |poller| poller.run().await);
+    }
+}

@@ -1,11 +1,12 @@
 //! What the routes of all products share. It names no product: [`crate::routes`] mounts them.
 //!
+//! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones.
 //! - [`middleware`], [`cors`], [`unread_body`]: steps around every handler. [`read_ahead`]: one before a handler that streams.
 //! - [`access`], [`rate_limits`], [`body_memory`], [`concurrency_limits`]: who may send a request, and how much it may hold.
 //! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
-//! - [`probes`]: health checks and metrics.
+//! - [`probes`]: health checks. [`metrics`]: those of the kernel.
 //! - [`remote_server`]: requests that the node itself sends. [`handing_on`]: those that it passes to another member.
 //! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
@@ -22,7 +23,9 @@ pub(crate) mod handing_on;
 pub mod https;
 pub(crate) mod idle_connections;
 pub(crate) mod ledger;
+pub(crate) mod metrics;
 pub(crate) mod middleware;
+pub(crate) mod mounted;
 pub(crate) mod page;
 pub(crate) mod probes;
 pub(crate) mod rate_limits;

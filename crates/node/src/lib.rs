@@ -36,6 +36,7 @@ pub mod node;
 mod node_options;
 pub mod packages;
 pub mod platform;
+mod products;
 mod projections;
 mod reports;
 pub mod repositories;

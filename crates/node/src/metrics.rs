@@ -1,33 +1,20 @@
-//! The metrics of a node, for Prometheus.
+//! The metrics of requests, and the text format of Prometheus in which each product writes its own.
 //!
-//! All counters are created at the start, from the routes and the table of problems, so a request only adds to atomics.
-//! The state of the store is read at each scrape. There is no global registry: two nodes in one process count separately.
+//! All counters are created at the start, from the routes, so a request only adds to atomics. There is no global registry: two nodes in
+//! one process count separately.
 
 mod histogram;
 pub(crate) mod text_format;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use http::{Method, StatusCode};
-use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::id::{NodeId, TenantId};
-use plimsoll_domain::skew::Skew;
-use plimsoll_store::projection::Projections;
-use plimsoll_wire::problem::{Kind, Problem};
 
 use histogram::Histogram;
-use text_format::{Family, counter, gauge, or_nan};
-
-use crate::cluster::{ledger_metrics, member_metrics};
-use crate::forge_api::metrics::GithubMetrics;
-use crate::validation::leader::webhooks::Webhook;
-use crate::validation::metrics::{render_queues, render_webhooks};
-use crate::validation::queues::Queues;
-use crate::validation::stovepipe::metrics::GrpcMetrics;
+use text_format::{Family, counter, gauge};
 
 /// The label of requests that match no route.
 const NO_ROUTE: &str = "none";
@@ -44,21 +31,14 @@ fn class(status: StatusCode) -> usize {
     }
 }
 
-/// The counters and gauges of one node.
+/// The counters and gauges of a node's HTTP server.
 pub(crate) struct Metrics {
-    node: NodeId,
     requests: Box<[RequestMetrics]>,
     /// The indexes into `requests` of each route's methods. The last index is for requests that match no route.
     routes: matchit::Router<Vec<(Method, usize)>>,
-    accepted: AtomicU64,
-    repeated: AtomicU64,
-    refused: BTreeMap<&'static str, AtomicU64>,
     connections: Arc<AtomicU64>,
     streams: Arc<AtomicU64>,
     waiters: Arc<AtomicU64>,
-    pub(crate) github: Arc<GithubMetrics>,
-    pub(crate) grpc: GrpcMetrics,
-    webhooks: Vec<Arc<Webhook>>,
 }
 
 /// The counters of one route and method. A request costs three additions, close together in memory.
@@ -119,7 +99,7 @@ impl Drop for Open {
 
 impl Metrics {
     /// Creates the counters of the routes, each a method and a path as the router matches it.
-    pub(crate) fn new(node: NodeId, routes: impl IntoIterator<Item = (Method, String)>) -> Self {
+    pub(crate) fn new(routes: impl IntoIterator<Item = (Method, String)>) -> Self {
         let mut requests = Vec::new();
         let mut by_path: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for (method, path) in routes {
@@ -133,24 +113,12 @@ impl Metrics {
             routes.insert(path, methods).expect("the HTTP router, of the same library, took these paths");
         }
         Self {
-            node,
             requests: requests.into(),
             routes,
-            accepted: AtomicU64::new(0),
-            repeated: AtomicU64::new(0),
-            refused: Kind::ALL.iter().map(|kind| (kind.name(), AtomicU64::new(0))).collect(),
             connections: Arc::default(),
             streams: Arc::default(),
             waiters: Arc::default(),
-            github: Arc::default(),
-            grpc: GrpcMetrics::default(),
-            webhooks: Vec::new(),
         }
-    }
-
-    /// Also reports the counters of these webhooks.
-    pub(crate) fn with_webhooks(self, webhooks: Vec<Arc<Webhook>>) -> Self {
-        Self { webhooks, ..self }
     }
 
     /// The index of a request's counters, for [`Metrics::at`].
@@ -164,18 +132,6 @@ impl Metrics {
 
     pub(crate) fn at(&self, index: usize) -> &RequestMetrics {
         &self.requests[index]
-    }
-
-    /// A transition or a retirement was accepted, or had been before.
-    pub(crate) fn accepted(&self, accepted: &plimsoll_store::Accepted) {
-        let writes = if accepted.repeated { &self.repeated } else { &self.accepted };
-        writes.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// A transition or a retirement was refused, of a batch also.
-    pub(crate) fn refused(&self, problem: &Problem) {
-        let kind = problem.known_kind().unwrap_or(Kind::Internal);
-        self.refused[kind.name()].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a connection until the result is dropped.
@@ -193,139 +149,10 @@ impl Metrics {
         Open::new(&self.waiters)
     }
 
-    /// Renders how much each tenant has stored.
-    pub(crate) fn render_tenants(text: &mut String, projections: &Projections, tenants: &BTreeSet<TenantId>) {
-        let usages: Vec<_> = tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
-        gauge(text, "plimsoll_tenant_bytes", "Size of the tenant's stored transitions, without indexes.")
-            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
-        gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
-            .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
-    }
-
-    /// Renders the metrics of requests, store and cluster. Values that cannot be read are `NaN`.
-    pub(crate) fn render(
-        &self,
-        projections: &Projections,
-        free_bytes: Option<u64>,
-        cluster: Option<&Cluster>,
-        log_lines_lost: u64,
-    ) -> String {
-        let mut page = self.render_store_and_clients(projections, free_bytes);
-        let text = &mut page;
-        self.render_requests(text);
-        let conflicts = projections.conflict_counts();
-        counter(
-            text,
-            "plimsoll_conflicts_total",
-            "Conflicting writes of several nodes, by the rule that decided which one was kept.",
-        )
-        .by("rule", [(3, conflicts.disputes()), (6, conflicts.reuses())]);
-        counter(text, "plimsoll_forgotten_facts_total", "Transitions of retired artifacts that were purged.")
-            .value(projections.purged_transitions());
-        gauge(
-            text,
-            "plimsoll_horizon_timestamp_seconds",
-            "Artifacts that were retired before this time are purged. 0 before the first purge since the start.",
-        )
-        .value(projections.purged_until().get() / 1_000_000_000);
-        self.github.render(text);
-        counter(
-            text,
-            "plimsoll_log_lines_lost_total",
-            "Lines of the log that were dropped because the reader of the log was too slow.",
-        )
-        .value(log_lines_lost);
-        if let Some(cluster) = cluster {
-            member_metrics::render(cluster, text);
-        }
-        page
-    }
-
-    /// Appends the metrics of the files of packages, of the ledger, and of request bodies.
-    pub(crate) fn render_rest(text: &mut String, damaged_files: u64, ledger: Option<&Consensus>, body_bytes: usize) {
-        counter(text, "plimsoll_damaged_files_total", "Damaged files of packages that were found on this disk.")
-            .value(damaged_files);
-        ledger_metrics::render(ledger, text);
-        gauge(
-            text,
-            "plimsoll_body_memory_bytes",
-            "Memory used by the bodies of requests, at most 192 MiB. Small bodies are not counted.",
-        )
-        .value(body_bytes);
-    }
-
-    pub(crate) fn render_response_memory(text: &mut String, bytes: usize, evictions: u64) {
-        let help =
-            "Memory used by responses that clients have yet to read, at most 128 MiB. Small responses are not counted.";
-        gauge(text, "plimsoll_response_memory_bytes", help).value(bytes);
-        let help = "Connections of slow readers that were closed because other responses needed their memory.";
-        counter(text, "plimsoll_response_evictions_total", help).value(evictions);
-    }
-
-    /// Appends how far the index from pull requests to artifacts is behind.
-    pub(crate) fn render_index_lag(text: &mut String, facts: u64) {
-        let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";
-        gauge(text, "plimsoll_where_index_lag_facts", help).value(facts);
-    }
-
-    pub(crate) fn render_clock_step(text: &mut String, step: Option<Skew>) {
-        let help = "How far the wall clock is ahead of the node's time, after a step that the node has not followed.";
-        gauge(text, "plimsoll_clock_step_seconds", help).value(step.unwrap_or_default().0 as f64 / 1e9);
-    }
-
-    pub(crate) fn render_backup_age(text: &mut String, age: Option<Duration>) {
-        let help = "Age of the last verified backup that was read from this node; NaN if there was none.";
-        gauge(text, "plimsoll_backup_age_seconds", help).value(or_nan(age.map(|age| age.as_secs())));
-    }
-
-    /// Appends the metrics of validation queues, their webhooks, and the gRPC API.
-    pub(crate) async fn render_validation(&self, text: &mut String, queues: &Queues) {
-        render_queues(queues, text).await;
-        render_webhooks(&self.webhooks, text);
-        self.grpc.render(text);
-    }
-
-    /// These families are sorted by name, and an empty line follows each.
-    fn render_store_and_clients(&self, projections: &Projections, free_bytes: Option<u64>) -> String {
-        let text = &mut String::new();
-        gauge(text, "plimsoll_build_info", "Always 1. The labels have the version and the id of the node.")
-            .sample(format_args!("version=\"{}\",node=\"{}\"", env!("CARGO_PKG_VERSION"), self.node), 1);
-        gauge(text, "plimsoll_disk_free_bytes", "Free space on the data disk.").value(or_nan(free_bytes));
-        gauge(
-            text,
-            "plimsoll_disk_needed_bytes",
-            "Free space that the storage engine needs to merge its files, in addition to reserve_mib.",
-        )
-        .value(projections.room_needed());
-        gauge(text, "plimsoll_durable_sequence", "Sequence of the latest change that is on this node's disk.")
-            .value(projections.progress().durable);
+    pub(crate) fn render(&self, text: &mut String) {
         gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.").value(load(&self.streams));
         gauge(text, "plimsoll_http_connections", "Open connections.").value(load(&self.connections));
-        gauge(
-            text,
-            "plimsoll_store_disk_bytes",
-            "Disk space used by transitions, without the ledger and the files of packages.",
-        )
-        .value(or_nan(projections.disk_bytes().ok()));
-        gauge(text, "plimsoll_store_facts", "Transitions and tombstones of all tenants.")
-            .value(or_nan(projections.fingerprint().ok().map(|fingerprint| fingerprint.count)));
-        gauge(
-            text,
-            "plimsoll_store_failed",
-            "1 while the store refuses writes because its disk fails, is full, or hangs.",
-        )
-        .value(u8::from(projections.failure().is_some()));
         gauge(text, "plimsoll_waiters", "Requests that wait for a projection to change.").value(load(&self.waiters));
-        gauge(text, "plimsoll_write_queue_requests", "Writes that wait for the disk.")
-            .value(projections.queue_length());
-        counter(text, "plimsoll_writes_refused_total", "Refused writes by the name of the problem.")
-            .by("problem", self.refused.iter().map(|(problem, count)| (problem, load(count))));
-        counter(text, "plimsoll_writes_total", "Accepted writes, and repeated writes that had been accepted before.")
-            .by("outcome", [("accepted", load(&self.accepted)), ("repeated", load(&self.repeated))]);
-        text.replace("\n# HELP", "\n\n# HELP") + "\n"
-    }
-
-    fn render_requests(&self, text: &mut String) {
         let mut family = counter(
             text,
             "plimsoll_http_requests_total",
@@ -350,14 +177,19 @@ impl Metrics {
     }
 }
 
-fn load(number: &AtomicU64) -> u64 {
+pub(crate) fn load(number: &AtomicU64) -> u64 {
     number.load(Ordering::Relaxed)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::app::App;
+
+    fn rendered(metrics: &Metrics) -> String {
+        let mut text = String::new();
+        metrics.render(&mut text);
+        text
+    }
 
     fn has(text: &str, line: &str) {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
@@ -365,20 +197,16 @@ mod tests {
 
     #[test]
     fn metrics_are_rendered_with_their_labels() {
-        let (app, _writer) = App::in_memory();
-        let tenant = TenantId::parse("a").unwrap();
         let routes = [(Method::GET, "/x/{id}".to_owned()), (Method::POST, "/x/{id}".to_owned())];
-        let metrics = Metrics::new(NodeId::new(7), routes);
+        let metrics = Metrics::new(routes);
         let second = Some(Duration::from_secs(1));
         metrics.at(metrics.index_of(&Method::GET, "/x/a")).answered(StatusCode::OK, second);
         metrics.at(metrics.index_of(&Method::HEAD, "/x/a")).answered(StatusCode::NOT_MODIFIED, second);
         metrics.at(metrics.index_of(&Method::DELETE, "/x/a")).answered(StatusCode::METHOD_NOT_ALLOWED, second);
         metrics.at(metrics.index_of(&Method::GET, "/x")).answered(StatusCode::NOT_FOUND, second);
         metrics.at(metrics.index_of(&Method::POST, "/x/a")).answered(StatusCode::GATEWAY_TIMEOUT, None);
-        metrics.refused(&Problem::new(Kind::DiskFull, ""));
         let waiter = metrics.waiter();
-        let mut text = metrics.render(&app.projections, Some(5), None, 2);
-        Metrics::render_tenants(&mut text, &app.projections, &BTreeSet::from([tenant]));
+        let text = rendered(&metrics);
         has(&text, r#"plimsoll_http_requests_total{method="GET",route="/x/{id}",status="2xx"} 1"#);
         has(&text, r#"plimsoll_http_requests_total{method="GET",route="/x/{id}",status="3xx"} 1"#);
         has(&text, r#"plimsoll_http_requests_total{method="POST",route="/x/{id}",status="5xx"} 0"#);
@@ -387,22 +215,16 @@ mod tests {
         assert!(!text.contains(r#"plimsoll_http_request_duration_seconds_count{method="POST""#));
         has(&text, r#"plimsoll_http_requests_total{method="any",route="none",status="4xx"} 2"#);
         has(&text, r#"plimsoll_http_request_duration_seconds_count{method="GET",route="/x/{id}"} 2"#);
-        has(&text, r#"plimsoll_writes_refused_total{problem="disk-full"} 1"#);
-        has(&text, r#"plimsoll_writes_total{outcome="accepted"} 0"#);
-        has(&text, r#"plimsoll_tenant_transitions{tenant="a"} 0"#);
-        has(&text, "plimsoll_disk_free_bytes 5");
         has(&text, "plimsoll_waiters 1");
         drop(waiter);
-        has(&metrics.render(&app.projections, None, None, 0), "plimsoll_waiters 0");
-        has(&metrics.render(&app.projections, None, None, 0), "plimsoll_disk_free_bytes NaN");
+        has(&rendered(&metrics), "plimsoll_waiters 0");
     }
 
     #[test]
     fn two_nodes_have_separate_metrics() {
-        let (app, _writer) = App::in_memory();
-        let [one, other] = [1, 2].map(|number| Metrics::new(NodeId::new(number), []));
+        let [one, other] = [Metrics::new([]), Metrics::new([])];
         let _connection = one.connection();
-        has(&one.render(&app.projections, None, None, 0), "plimsoll_http_connections 1");
-        has(&other.render(&app.projections, None, None, 0), "plimsoll_http_connections 0");
+        has(&rendered(&one), "plimsoll_http_connections 1");
+        has(&rendered(&other), "plimsoll_http_connections 0");
     }
 }

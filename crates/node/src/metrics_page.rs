@@ -1,26 +1,73 @@
-//! The text of `GET /metrics`.
+//! `GET /metrics`: the metrics of the kernel and of each product.
 
-use plimsoll_cluster::blobs::BlobStore;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, header};
+use plimsoll_wire::problem::Problem;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
 use crate::backup::last_backup;
+use crate::cluster::{ledger_metrics, member_metrics};
 use crate::http::app::App;
-use crate::metrics::Metrics;
+use crate::http::error::ApiError;
+use crate::http::mounted::Mounted;
+use crate::products::Products;
+use crate::repositories::fetching::REPOSITORIES;
 use crate::{reports, repositories, whereabouts};
 
-pub(crate) async fn render(app: &App) -> String {
-    let mut text =
-        app.metrics.render(&app.projections, (app.free_bytes)(), app.cluster.as_ref(), (app.log_lines_lost)());
-    Metrics::render_tenants(&mut text, &app.projections, &app.access.tenants());
-    let damaged_files = app.blobs.as_ref().map_or(0, BlobStore::damaged);
-    Metrics::render_rest(&mut text, damaged_files, app.ledger.as_ref(), app.requests.body_memory.bytes());
-    let responses = &app.requests.response_memory;
-    Metrics::render_response_memory(&mut text, responses.bytes(), responses.evictions());
-    Metrics::render_clock_step(&mut text, app.clock.step());
-    Metrics::render_index_lag(&mut text, app.indexes.artifacts.lag(&app.projections));
-    Metrics::render_backup_age(&mut text, last_backup::read(&app.projections).map(|time| app.clock.time().since(time)));
-    app.metrics.render_validation(&mut text, &app.queues).await;
-    repositories::metrics::render(&app.repositories, &mut text);
-    reports::metrics::render(app, &mut text);
-    whereabouts::metrics::render(app, &mut text).await;
+/// The media type of Prometheus' text format.
+const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+pub(crate) fn router() -> OpenApiRouter<Mounted<Products>> {
+    OpenApiRouter::new().routes(routes!(metrics))
+}
+
+/// Read the metrics of the node, in the text format of Prometheus
+///
+/// They name all tenants and their queues. Anybody can read them, unless an API token of the node has the scope `metrics`: then only such
+/// a token can.
+#[utoipa::path(
+    get,
+    path = "/metrics",
+    operation_id = "metrics",
+    tag = "operations",
+    responses(
+        (status = 200, description = "The metrics", body = String, content_type = "text/plain"),
+        (status = 401, description = "The node has a token for its metrics, and the request has no known token.", body = Problem,
+            content_type = "application/problem+json"),
+        (status = 403, description = "The token lacks the scope `metrics`.", body = Problem, content_type = "application/problem+json"),
+    ),
+    security((), ("bearer" = []))
+)]
+async fn metrics(app: App, State(products): State<Arc<Products>>, headers: HeaderMap) -> Result<Response, ApiError> {
+    app.access.authorize_metrics(&headers)?;
+    let text = render(&app, &products).await;
+    Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
+}
+
+async fn render(app: &App, products: &Products) -> String {
+    let mut text = String::new();
+    crate::http::metrics::render(app, &mut text);
+    products.projections.render_metrics(&mut text);
+    if let Some(cluster) = &app.cluster {
+        member_metrics::render(cluster, &mut text);
+    }
+    if app.runs_only_projections {
+        return text;
+    }
+    ledger_metrics::render(app.ledger.as_ref(), &mut text);
+    last_backup::render_metrics(app, &mut text);
+    products.packages.render_metrics(&mut text);
+    products.validation.render_metrics(&mut text).await;
+    repositories::metrics::render(&products.repositories, &mut text);
+    reports::metrics::render(app, &products.reports, &mut text);
+    products.forges.metrics.render(&mut text);
+    // These compare histories. A bug that has brought the repositories down must not also take the page that reports it.
+    if app.require(&[REPOSITORIES]).is_ok() {
+        whereabouts::metrics::render(app, &products.whereabouts, &mut text).await;
+    }
     text
 }

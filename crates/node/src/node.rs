@@ -1,47 +1,46 @@
-//! Starts a node: puts together its store, writer, tasks and HTTP API.
+//! Starts a node: opens the two planes, builds the kernel over them, and then starts the [products](crate::products) and the servers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::future::OptionFuture;
+use futures_util::FutureExt as _;
+use futures_util::future::{OptionFuture, join as join_pair};
+use plimsoll_cluster::blobs::Bucket;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::{Cluster, ClusterOptions, ClusterTasks};
 use plimsoll_cluster::net::Network;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_store::StoredIdentity;
+use plimsoll_store::directory::Directory;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
 use crate::backup::restore_marks;
-use crate::cluster::ledger_tasks::{self as ledger, Peers};
+use crate::cluster::ledger_tasks::{self, Peers};
+use crate::cluster::state::OverviewSettings;
+pub use crate::error::StartError;
 use crate::http::access::Access;
 use crate::http::app::{App, Inner, RequestState};
-use crate::http::https::{self, Https};
+use crate::http::https;
 use crate::http::rate_limits::RateLimits;
 use crate::http::server::{self, Server};
 use crate::metrics::Metrics;
-use crate::platform::{Listener, Platform};
-use crate::projections::purging;
-use crate::reports::backlog::Backlog;
-use crate::reports::sources::Sources;
-use crate::routes;
+pub use crate::node_options::NodeOptions;
+use crate::packages::state::PackageSettings;
+use crate::platform::{Platform, Writing};
+use crate::products::{Products, Settings};
+use crate::projections::plane::ProjectionSettings;
+use crate::routes::{self, ROUTES};
+pub use crate::running_node::RunningNode;
 use crate::setup::ValidationSetup;
 use crate::tasks::connections::ServerTask;
-use crate::tasks::supervisor::{
-    Background, start_announcements, start_forges, start_indexes, start_packages, start_reports, start_repositories,
-    start_validation,
-};
-use crate::tasks::writer::{WriterTask, Writing};
-use crate::validation::stovepipe::server::GrpcServer;
-
-pub use crate::error::StartError;
-pub use crate::node_options::NodeOptions;
-pub use crate::running_node::RunningNode;
 pub use crate::tasks::error::StopError;
+use crate::tasks::supervisor::Supervisor;
+use crate::tasks::writer::WriterTask;
+use crate::validation::stovepipe::server::GrpcServer;
 
 /// The former name of the type of [`NodeOptions::cluster`].
 #[deprecated(note = "take it from `Config::node_options`; its field `advertise_http` is now `http`")]
@@ -59,100 +58,149 @@ impl Node {
     }
 
     /// Starts a node that also validates branches and follows repositories.
-    #[expect(clippy::too_many_lines, reason = "most lines name one part of the node each")]
     pub async fn start_with(
         options: NodeOptions,
-        mut platform: Platform,
-        mut validation: ValidationSetup,
+        platform: Platform,
+        validation: ValidationSetup,
     ) -> Result<RunningNode, StartError> {
-        // From here on, only the checks of certificates see the machine's clock.
-        let clock = NodeClock::start(platform.wall_clock);
-        platform.wall_clock = clock.as_wall_clock();
-        let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
-        let random = SplitMix64::new(platform.seed);
-        let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform));
-        let grpc = grpc.transpose().map_err(StartError::Address)?;
-        let (projections, writer) = open_store(&options, &platform, &clock, &random)?;
-        let ((stop, stopping), identity) = (watch::channel(false), projections.identity());
-        let together = join(&options, platform.peers, &projections, &clock, local_addr, &random);
-        let (cluster, cluster_tasks) = together.await?.unzip();
-        let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
-        let had_earlier_release = lacks_peer_port && Cluster::had_earlier_release(&projections)?;
-        let alone = Peers::alone(identity.node, &options.region, &clock, lacks_peer_port);
-        let peers = cluster.as_ref().map_or(alone, Peers::Members);
-        let disk = (&platform.writing, Arc::clone(&platform.free_bytes));
-        let (ledger, ledger_tasks) = ledger::start(platform.ledger, disk, peers, random.draw()).await.unzip();
-        let mut background = start_maintenance(platform.https.as_ref(), &platform.writing, &projections);
-        // A member without its peer port is cut off: it can confirm neither a step of its clock nor a purge.
-        if !lacks_peer_port {
-            start_timekeeping(&mut background, &projections, cluster.as_ref(), &clock, options.retention);
-        }
-        let kept = platform.blobs.map(|all| all.with_reserve(Arc::clone(&platform.free_bytes), options.reserve_bytes));
-        let (files, others) = ((kept, platform.bucket, platform.seed), (cluster.as_ref(), ledger.as_ref()));
-        let blobs = start_packages(&mut background, files, others, &projections, &options.packages);
-        let queues = start_validation(&mut background, &validation, (ledger.as_ref(), blobs.as_ref()), &stopping);
-        let app = App::new(Inner {
-            projections: projections.clone(),
-            region: options.region,
-            clock,
-            cluster: cluster.clone(),
-            ledger,
-            blobs: blobs.clone(),
-            lacks_peer_port,
-            had_earlier_release,
-            ack_timeout: options.ack_timeout,
-            has_test_controls: options.has_test_controls,
-            is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),
-            access: Access::new(options.tokens, options.anonymous).with_open_projections(options.anonymous_projections),
-            rate_limits: RateLimits::new(options.rate),
-            github: options.github,
-            forge_secrets: validation.forge_secrets.clone(),
-            packages: options.packages,
-            repositories: start_repositories(&mut background, &validation, &queues, &platform.wall_clock),
-            queues,
-            configured_environments: validation.environments,
-            backlog: Backlog::open(&projections).map_err(FormatError::Read)?,
-            sources: Sources::default(),
-            indexes: start_indexes(&mut background, &projections),
-            metrics: Metrics::new(identity.node, routes::ROUTES.measured.clone())
-                .with_webhooks(validation.webhooks.clone()),
-            draining: Arc::default(),
-            log_lines_lost: platform.log_lines_lost,
-            stopping,
-            free_bytes: platform.free_bytes,
-            reserve_bytes: options.reserve_bytes,
-            requests: RequestState::default(),
-        });
-        start_reports(&mut background, &app, platform.github.as_ref());
-        start_announcements(&mut background, &app, &validation.webhooks, platform.github.as_ref());
-        start_forges(&mut background, &app, platform.github.as_ref());
-        let api = routes::api(routes::ROUTES.router.clone(), app.clone(), &options.cors_origins, random.draw());
-        if let Some(cluster) = &cluster {
-            background.spawn(api.clone().serve_handed_on(cluster.take_handed_on()));
-        }
-        let server = Server { api, app, date_header: platform.date_header, grace: options.shutdown_grace };
-        Ok(RunningNode {
-            local_addr,
-            identity,
-            grpc_addr: grpc.as_ref().map(|grpc| grpc.local_addr),
-            format: projections.format(),
-            draining: Arc::clone(&server.app.draining),
-            program: Arc::clone(&server.app.requests.program),
-            is_loopback_only: Arc::clone(&server.app.requests.is_loopback_only),
-            access: server.app.access.clone(),
-            https: platform.https,
-            stop,
-            server: ServerTask::spawn(serve(platform.listener, server, grpc, options.connections_max)),
-            cluster,
-            cluster_tasks,
-            ledger_tasks,
-            background,
-            blobs,
-            projections,
-            writer,
-            _directory: platform.directory,
-        })
+        let is_restored = platform.ledger.as_ref().is_some_and(|ledger| ledger.is_restored);
+        start(options, platform, validation, Mode { runs_only_projections: false, is_restored }).await
     }
+
+    /// Starts a node that runs the projection store and nothing else. All other routes answer 503.
+    ///
+    /// It uses no ledger and no files of the platform, so take [`Platform::real_for_projections`], which does not open them.
+    /// `is_restored` says that the store was put back from a snapshot.
+    pub async fn start_only_projections(
+        options: NodeOptions,
+        platform: Platform,
+        is_restored: bool,
+    ) -> Result<RunningNode, StartError> {
+        let platform = Platform { ledger: None, blobs: None, bucket: None, github: None, ..platform };
+        start(options, platform, ValidationSetup::default(), Mode { runs_only_projections: true, is_restored }).await
+    }
+}
+
+struct Mode {
+    runs_only_projections: bool,
+    is_restored: bool,
+}
+
+async fn start(
+    options: NodeOptions,
+    mut platform: Platform,
+    mut validation: ValidationSetup,
+    Mode { runs_only_projections, is_restored }: Mode,
+) -> Result<RunningNode, StartError> {
+    // From here on, only the checks of certificates see the machine's clock.
+    let clock = NodeClock::start(platform.wall_clock);
+    platform.wall_clock = clock.as_wall_clock();
+    let local_addr = platform.listener.local_addr().map_err(StartError::Address)?;
+    let random = SplitMix64::new(platform.seed);
+    let grpc = validation.grpc.take().map(|listener| GrpcServer::new(listener, &platform));
+    let grpc = grpc.transpose().map_err(StartError::Address)?;
+    let mut supervisor = Supervisor::default();
+
+    let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
+    let identity = projections.identity();
+    let joining = join(&options, platform.peers.take(), &projections, &clock, local_addr, &random);
+    let (cluster, cluster_tasks) = joining.await?.unzip();
+    let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
+
+    let alone = Peers::alone(identity.node, &options.region, &clock, lacks_peer_port);
+    let peers = cluster.as_ref().map_or(alone, Peers::Members);
+    let (ledger, ledger_tasks) =
+        ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
+
+    let (stop, stopping) = watch::channel(false);
+    let access = Access::new(options.tokens.clone(), options.anonymous.clone());
+    let app = App::new(Inner {
+        projections,
+        region: options.region.clone(),
+        clock,
+        cluster,
+        ledger,
+        lacks_peer_port,
+        is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),
+        access: access.with_open_projections(options.anonymous_projections.clone()),
+        rate_limits: RateLimits::new(options.rate),
+        metrics: Metrics::new(ROUTES.measured()),
+        health: Arc::clone(&supervisor.health),
+        runs_only_projections,
+        stopping,
+        draining: false.into(),
+        log_lines_lost: Arc::clone(&platform.log_lines_lost),
+        free_bytes: Arc::clone(&platform.free_bytes),
+        reserve_bytes: options.reserve_bytes,
+        requests: RequestState::default(),
+    });
+    start_kernel_tasks(&app, &mut supervisor, &platform);
+
+    let settings = product_settings(&app, &options, &mut platform, validation)?;
+    let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
+
+    let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.cors_origins, random.draw());
+    if let Some(cluster) = &app.cluster {
+        // It catches the panics of handlers, as the server does.
+        supervisor.spawn_essential(api.clone().serve_handed_on(cluster.take_handed_on()));
+    }
+    let grace = options.shutdown_grace;
+    let server = Server { api, app: app.clone(), date_header: platform.date_header, grace };
+    let http = server::serve(platform.listener, server, options.connections_max);
+    let grpc_addr = grpc.as_ref().map(|grpc| grpc.local_addr);
+    let grpc = OptionFuture::from(grpc.map(|grpc| grpc.serve(Arc::clone(&products.validation), grace)));
+    Ok(RunningNode {
+        local_addr,
+        grpc_addr,
+        identity,
+        format: app.projections.format(),
+        app,
+        program: Arc::clone(&products.overview.program),
+        https: platform.https,
+        stop,
+        server: ServerTask::spawn(join_pair(http, grpc).map(drop)),
+        cluster_tasks,
+        ledger_tasks,
+        supervisor,
+        blobs: products.packages.blobs.clone(),
+        writer,
+        _directory: platform.directory,
+    })
+}
+
+/// Converts the released structs, which mix the settings of all products.
+fn product_settings(
+    app: &App,
+    options: &NodeOptions,
+    platform: &mut Platform,
+    validation: ValidationSetup,
+) -> Result<Settings, StartError> {
+    let bucket = |storage| Bucket::new(storage, options.packages.bucket.folder(), platform.seed);
+    let has_ledger = platform.directory.as_ref().is_some_and(|directory| Directory::has_ledger(directory.path()));
+    Ok(Settings {
+        projections: ProjectionSettings {
+            ack_timeout: options.ack_timeout,
+            retention: options.retention,
+            had_earlier_release: app.lacks_peer_port && Cluster::had_earlier_release(&app.projections)?,
+        },
+        packages: PackageSettings {
+            options: options.packages.clone(),
+            blobs: platform.blobs.take(),
+            bucket: platform.bucket.take().map(bucket),
+        },
+        queues: validation.queues,
+        webhooks: validation.webhooks,
+        repositories: validation.repositories,
+        environments: validation.environments,
+        github: options.github.clone(),
+        forge_secrets: validation.forge_secrets,
+        overview: OverviewSettings {
+            github_tenants: options.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
+            has_test_controls: options.has_test_controls,
+            has_closed_ledger: app.runs_only_projections && has_ledger,
+        },
+        connector: platform.github.take(),
+    })
 }
 
 /// Opens the store of projections, and starts its writer.
@@ -161,9 +209,10 @@ fn open_store(
     platform: &Platform,
     clock: &NodeClock,
     random: &SplitMix64,
+    is_restored: bool,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-    if platform.ledger.as_ref().is_some_and(|ledger| ledger.is_restored) {
+    if is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }
     let (projections, writer) =
@@ -171,35 +220,17 @@ fn open_store(
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
 }
 
-/// Serves HTTP and gRPC until the node stops.
-async fn serve(listener: Box<dyn Listener>, http: Server, grpc: Option<GrpcServer>, connections_max: usize) {
-    let grpc = OptionFuture::from(grpc.map(|grpc| grpc.serve(http.app.clone(), http.grace)));
-    tokio::join!(server::serve(listener, http, connections_max), grpc);
-}
-
-/// Starts the tasks that reload the certificate for clients, and watch the disk.
-fn start_maintenance(https: Option<&Arc<Https>>, writing: &Writing, projections: &Projections) -> Background {
-    let mut background = Background::default();
-    if let Some(https) = https {
-        background.spawn(https::watch(Arc::clone(https)));
+/// Starts the tasks that reload the certificate for clients, watch the disk, and follow the clock of a node alone.
+fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platform) {
+    if let Some(https) = &platform.https {
+        supervisor.spawn("certificates", Arc::clone(https), https::watch);
     }
-    if matches!(writing, Writing::Threads) {
-        background.spawn(projections.clone().watch_disk());
+    if matches!(platform.writing, Writing::Threads) {
+        supervisor.spawn_essential(app.projections.clone().watch_disk());
     }
-    background
-}
-
-/// Starts the tasks that purge retired artifacts, and follow the clock of a node alone.
-fn start_timekeeping(
-    background: &mut Background,
-    projections: &Projections,
-    cluster: Option<&Cluster>,
-    clock: &NodeClock,
-    retention: Duration,
-) {
-    background.spawn(purging::run(projections.clone(), cluster.cloned(), clock.as_wall_clock(), retention));
-    if cluster.is_none() {
-        background.spawn(clock.clone().follow_alone());
+    // A member without its peer port is cut off: it cannot confirm a step of its clock.
+    if app.cluster.is_none() && !app.lacks_peer_port {
+        supervisor.spawn_essential(app.clock.clone().follow_alone());
     }
 }
 
@@ -259,8 +290,10 @@ fn store_options(options: &NodeOptions, platform: &Platform, clock: &NodeClock) 
 
 #[cfg(test)]
 mod tests {
+    mod panics;
+
     use std::collections::BTreeSet;
-    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::time::Duration;
 
     use plimsoll_domain::id::Region;
     use plimsoll_domain::timestamp::UnixNanos;
@@ -361,23 +394,6 @@ mod tests {
         node.ended().await;
         node.ended().await;
         assert_eq!(node.stop().await, Err(StopError::Writer));
-    }
-
-    /// The leader of the ledger stamps events. The library would go on without what decides commands, and keep others from leading.
-    #[tokio::test]
-    async fn a_node_whose_ledger_panicked_has_ended() {
-        let is_broken = Arc::new(AtomicBool::new(false));
-        let broken = Arc::clone(&is_broken);
-        let clock = move || if broken.load(Ordering::Relaxed) { panic!("on purpose") } else { NOW };
-        let (mut node, connect) = start_on(Memory::new(), 1, Arc::new(|| None), Arc::new(clock)).await;
-        let answer = ask(&connect, "PUT /directives/login", r#"{"goal": "Log in."}"#).await;
-        assert!(answer.starts_with("HTTP/1.1 201 "), "{answer}");
-        is_broken.store(true, Ordering::Relaxed);
-        let asked = tokio::spawn(async move { ask(&connect, "PUT /directives/logout", r#"{"goal": "Leave."}"#).await });
-        node.ended().await;
-        is_broken.store(false, Ordering::Relaxed);
-        node.stop().await.unwrap();
-        asked.abort();
     }
 
     #[tokio::test]

@@ -2,14 +2,15 @@
 //! bytes.
 
 pub(crate) mod bucket;
-pub(crate) mod expiry;
-pub(crate) mod file_quota;
+mod expiry;
+mod file_quota;
 pub(crate) mod manifest;
 mod options;
 pub(crate) mod package_index;
 pub(crate) mod routes;
 pub(crate) mod settings;
-pub(crate) mod upload_joins;
-pub(crate) mod upload_leases;
+pub(crate) mod state;
+mod upload_joins;
+mod upload_leases;
 
 pub use options::{PackageOptions, RetentionClasses};

@@ -3,7 +3,9 @@
 pub(crate) mod artifact_in_query;
 pub(crate) mod artifact_index;
 pub mod export;
-pub(crate) mod purging;
+mod metrics;
+pub(crate) mod plane;
+mod purging;
 pub(crate) mod routes;
 
 use plimsoll_wire::problem::Problem;

@@ -6,6 +6,7 @@ mod backlog_store;
 pub(crate) mod fields;
 pub(crate) mod metrics;
 pub(crate) mod sources;
+pub(crate) mod state;
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::ledger::{Command, Decision, decide};

@@ -4,7 +4,7 @@
 //!   brings its own. `settings` reads the table of the configuration file, and `forge_table` its keys that connect a forge.
 //! - `joining` makes one entry of all setups and queues of a repository. `all` has a `Followed` for each, and finds it by its name.
 //! - `followed` is what requests use. `schedule` says when to fetch, `fetching` does it, and `graph` builds the history.
-//! - `routes` is the HTTP API, and `metrics` has the metrics.
+//! - `routes` is the HTTP API, `tags` serves the routes of validation, and `metrics` has the metrics.
 
 pub(crate) mod all;
 pub(crate) mod fetching;
@@ -19,6 +19,7 @@ pub(crate) mod routes;
 mod schedule;
 pub(crate) mod settings;
 mod setup;
+mod tags;
 #[cfg(test)]
 mod tests;
 

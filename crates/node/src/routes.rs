@@ -6,58 +6,106 @@
 mod docs;
 mod openapi;
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
+use axum::extract::Request;
+use axum::middleware::map_request;
 use http::{Method, Uri};
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::openapi::tagged;
+use crate::environments::state::ENVIRONMENTS;
+use crate::forges::state::FORGES;
 use crate::http::app::App;
 use crate::http::cors::CorsOrigins;
 use crate::http::error::ApiError;
+use crate::http::ledger::LEDGER;
 use crate::http::middleware::{self, Api, Shortcuts};
+use crate::http::mounted::Mounted;
 use crate::http::{cors, probes};
+use crate::packages::state::PACKAGES;
+use crate::products::Products;
 use crate::projections::artifact_in_query;
+use crate::repositories::fetching::REPOSITORIES;
+use crate::tasks::health::Product;
 use crate::validation::queue_in_path;
+use crate::validation::state::VALIDATION;
 use crate::{
-    backup, cluster, console, directives, environments, forges, packages, projections, repositories, validation,
-    whereabouts,
+    backup, cluster, console, directives, environments, forges, metrics_page, packages, projections, repositories,
+    validation, whereabouts,
 };
 
-/// What a node needs of [`described_routes`].
-pub(crate) struct Routes {
-    pub(crate) router: Router<App>,
-    /// The methods and paths that have metrics of their own: those of the description, and those of the console.
-    pub(crate) measured: Vec<(Method, String)>,
-}
-
-/// Describing the routes is most of the start of a simulated node, so all nodes of a process share them. Their state is in [`App`].
+/// Describing the routes is most of the start of a simulated node, so all nodes of a process share them.
 pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
-    let (router, description) = described_routes();
-    Routes { router, measured: described(&description).into_iter().chain(console::routes()).collect() }
+    let webhooks =
+        forges::github::routes::router().merge(forges::gitlab::routes::router()).merge(forges::gitea::routes::router());
+    Routes { description: openapi::base(), mounts: Vec::new() }
+        // These are always served. They are all that `--only projections` serves.
+        .add(projections::routes::router(), |all| Arc::clone(&all.projections), &[])
+        .add(cluster::routes::router(), |all| Arc::clone(&all.overview), &[])
+        .add(probes::router(), |_| Arc::default(), &[])
+        .add(metrics_page::router(), Arc::clone, &[])
+        // These answer 503 while a product in their list is down.
+        .add(cluster::routes::ledger_router(), |_| Arc::default(), &[LEDGER])
+        .add(tagged("directives", directives::routes::router()), |all| Arc::clone(&all.directives), &[LEDGER])
+        .add(tagged("packages", packages::routes::router()), |all| Arc::clone(&all.packages), &[LEDGER, PACKAGES])
+        .add(
+            tagged("validation", validation::routes::router()),
+            |all| Arc::clone(&all.validation),
+            &[LEDGER, VALIDATION],
+        )
+        .add(repositories::routes::router(), |all| Arc::new(all.repositories.clone()), &[REPOSITORIES])
+        .add(
+            tagged("environments", environments::routes::router()),
+            |all| Arc::clone(&all.environments),
+            &[LEDGER, ENVIRONMENTS],
+        )
+        .add(webhooks, |all| Arc::clone(&all.forges), &[LEDGER, FORGES])
+        .add(whereabouts::routes::router(), |all| Arc::clone(&all.whereabouts), &[LEDGER, REPOSITORIES])
+        .add(tagged("backup", backup::routes::router()), |all| Arc::clone(&all.packages), &[LEDGER])
 });
 
-/// Every described route, without the node it will serve, and its description.
-fn described_routes() -> (Router<App>, OpenApi) {
-    let (routes, mut description) = OpenApiRouter::with_openapi(openapi::base())
-        .merge(projections::routes::router())
-        .merge(tagged("directives", directives::routes::router()))
-        .merge(tagged("packages", packages::routes::router()))
-        .merge(tagged("validation", validation::routes::router()))
-        .merge(tagged("environments", environments::routes::router()))
-        .merge(whereabouts::routes::router())
-        .merge(repositories::routes::router())
-        .merge(forges::github::routes::router())
-        .merge(forges::gitlab::routes::router())
-        .merge(forges::gitea::routes::router())
-        .merge(tagged("backup", backup::routes::router()))
-        .merge(cluster::routes::router())
-        .merge(probes::router())
-        .split_for_parts();
-    openapi::tidy_parameters(&mut description);
-    (routes, description)
+/// Every described route, without the node that it will serve.
+pub(crate) struct Routes {
+    description: OpenApi,
+    mounts: Vec<Mount>,
+}
+
+/// Gives the routes of a product their state at one node.
+type Mount = Box<dyn Fn(&App, &Arc<Products>) -> Router + Send + Sync>;
+
+impl Routes {
+    fn add<State: Send + Sync + 'static>(
+        mut self,
+        routes: OpenApiRouter<Mounted<State>>,
+        state: fn(&Arc<Products>) -> Arc<State>,
+        needs: &'static [Product],
+    ) -> Self {
+        let (router, description) = routes.split_for_parts();
+        self.description.merge(description);
+        self.mounts.push(Box::new(move |app, products| {
+            let router = router.clone().with_state(Mounted { app: app.clone(), product: state(products) });
+            if needs.is_empty() { router } else { requiring(router, app, needs) }
+        }));
+        self
+    }
+
+    pub(crate) fn mount(&self, app: &App, products: &Arc<Products>) -> Router {
+        self.mounts.iter().fold(Router::new(), |router, mount| router.merge(mount(app, products)))
+    }
+
+    /// The methods and paths that have metrics of their own: those of the description, and those of the console.
+    pub(crate) fn measured(&self) -> impl Iterator<Item = (Method, String)> {
+        described(&self.description).into_iter().chain(console::routes())
+    }
+}
+
+/// Puts [`App::require`] before each route.
+fn requiring(router: Router, app: &App, products: &'static [Product]) -> Router {
+    let app = app.clone();
+    router.route_layer(map_request(move |request: Request| std::future::ready(app.require(products).map(|()| request))))
 }
 
 /// The description as JSON: indented, in a stable order, with a line feed at its end.
@@ -66,7 +114,8 @@ fn described_routes() -> (Router<App>, OpenApi) {
 /// Never: a description is JSON.
 #[must_use]
 pub fn openapi_json() -> String {
-    let (_, mut description) = described_routes();
+    let mut description = ROUTES.description.clone();
+    openapi::tidy_parameters(&mut description);
     artifact_in_query::describe(&mut description);
     let mut text = description.to_pretty_json().expect("a description is JSON");
     text.push('\n');
@@ -90,8 +139,9 @@ fn described(description: &OpenApi) -> Vec<(Method, String)> {
 }
 
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
-pub(crate) fn with_console(routes: Router<App>, app: App, origins: &CorsOrigins) -> Router {
-    let console = console::router(routes.clone(), &app).method_not_allowed_fallback(middleware::method_not_allowed);
+pub(crate) fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
+    let console = console::router(app, products.repositories.clone(), |app| ROUTES.mount(app, products));
+    let console = requiring(console, app, &[]).method_not_allowed_fallback(middleware::method_not_allowed);
     let router = routes
         .merge(docs::router(openapi_json))
         .fallback(middleware::no_such_route)
@@ -100,13 +150,14 @@ pub(crate) fn with_console(routes: Router<App>, app: App, origins: &CorsOrigins)
         Some(cors) => router.layer(cors),
         None => router,
     };
-    router.with_state(app).merge(console)
+    router.merge(console)
 }
 
-/// The router with the middleware around it.
-pub(crate) fn api(routes: Router<App>, app: App, origins: &CorsOrigins, seed: u64) -> Api {
+/// The routes with the middleware around them.
+pub(crate) fn api(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins, seed: u64) -> Api {
     let shortcuts = Shortcuts { resolve_alias, cached_read: projections::routes::cursor::fast_path, writes_to_ledger };
-    Api::new(with_console(routes, app.clone(), origins), shortcuts, app, seed, cors::layer(origins))
+    let router = with_console(routes, app, products, origins);
+    Api::new(router, shortcuts, app.clone(), seed, cors::layer(origins))
 }
 
 fn resolve_alias(uri: &Uri) -> Result<Option<Uri>, ApiError> {

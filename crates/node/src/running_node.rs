@@ -1,7 +1,8 @@
 //! A node that serves, until it ends or is stopped.
 
+use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use plimsoll_cluster::blobs::BlobStore;
@@ -10,42 +11,43 @@ use plimsoll_domain::id::NodeId;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::directory::Directory;
 use plimsoll_store::format::Format;
-use plimsoll_store::projection::Projections;
 use tokio::sync::watch;
 
 use crate::cluster::ledger_tasks::LedgerTasks;
 use crate::cluster::own_program::OwnProgram;
-use crate::http::access::{Access, BearerToken};
+use crate::http::access::BearerToken;
+use crate::http::app::App;
 use crate::http::https::Https;
 use crate::tasks::connections::ServerTask;
 use crate::tasks::error::StopError;
-use crate::tasks::supervisor::Background;
+use crate::tasks::supervisor::Supervisor;
 use crate::tasks::writer::WriterTask;
 
 /// A node that serves. Dropping it stops it without waiting; [`RunningNode::stop`] waits.
-#[derive(Debug)]
 pub struct RunningNode {
     pub(crate) local_addr: SocketAddr,
     pub(crate) grpc_addr: Option<SocketAddr>,
     pub(crate) identity: StoredIdentity,
     pub(crate) format: Format,
-    pub(crate) draining: Arc<AtomicBool>,
+    pub(crate) app: App,
     pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
-    pub(crate) is_loopback_only: Arc<AtomicBool>,
-    pub(crate) access: Access,
     pub(crate) https: Option<Arc<Https>>,
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) server: ServerTask,
-    pub(crate) cluster: Option<Cluster>,
     pub(crate) cluster_tasks: Option<ClusterTasks>,
     pub(crate) ledger_tasks: Option<LedgerTasks>,
-    pub(crate) background: Background,
+    pub(crate) supervisor: Supervisor,
     /// Copies of files are under way there.
     pub(crate) blobs: Option<BlobStore>,
-    pub(crate) projections: Projections,
     pub(crate) writer: WriterTask,
     /// Declared last: unlocked when nothing uses the engine any more.
     pub(crate) _directory: Option<Directory>,
+}
+
+impl fmt::Debug for RunningNode {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("RunningNode").field("local_addr", &self.local_addr).finish_non_exhaustive()
+    }
 }
 
 impl RunningNode {
@@ -80,7 +82,7 @@ impl RunningNode {
     ///
     /// A web page can point its own name at this machine. That would let it read a node that needs no token, or has a public one.
     pub fn refuse_foreign_hosts(&self) {
-        self.is_loopback_only.store(true, Ordering::Relaxed);
+        self.app.requests.is_loopback_only.store(true, Ordering::Relaxed);
     }
 
     /// The node.
@@ -92,7 +94,7 @@ impl RunningNode {
     /// Where peers reach it, if it is no node alone.
     #[must_use]
     pub fn peer_address(&self) -> Option<&str> {
-        self.cluster.as_ref().map(|cluster| cluster.here().peer.as_str())
+        self.app.cluster.as_ref().map(|cluster| cluster.here().peer.as_str())
     }
 
     /// The format of its store.
@@ -103,12 +105,12 @@ impl RunningNode {
 
     /// Tells balancers that the node stops soon: it serves on, and is not ready.
     pub fn drain(&self) {
-        self.draining.store(true, Ordering::Relaxed);
+        self.app.draining.store(true, Ordering::Relaxed);
     }
 
     /// Looks at the certificates now, and takes up renewed ones.
     pub fn reload(&self) {
-        self.cluster.iter().for_each(Cluster::reload_certificates);
+        self.app.cluster.iter().for_each(Cluster::reload_certificates);
         self.https.iter().for_each(|https| https.reload());
     }
 
@@ -117,11 +119,11 @@ impl RunningNode {
     /// # Panics
     /// If there are more than [`TOKENS_MAX`](crate::http::access::TOKENS_MAX).
     pub fn set_tokens(&self, tokens: Vec<BearerToken>) {
-        let (count, had_open_metrics) = (tokens.len(), self.access.has_open_metrics());
-        if self.access.set_tokens(tokens) {
+        let (count, had_open_metrics) = (tokens.len(), self.app.access.has_open_metrics());
+        if self.app.access.set_tokens(tokens) {
             tracing::info!(count, "the API tokens have changed");
         }
-        if self.access.has_open_metrics() && !had_open_metrics {
+        if self.app.access.has_open_metrics() && !had_open_metrics {
             tracing::warn!("no API token has the scope metrics any more, so anybody can read /metrics");
         }
     }
@@ -133,7 +135,7 @@ impl RunningNode {
         false
     }
 
-    /// Waits until the node has ended by itself, which it does only where something panicked.
+    /// Waits until the node has ended by itself, which it does only if the projection store, the membership or the server has panicked.
     pub async fn ended(&mut self) {
         // `stop` reports the outcome, so the order does not matter.
         tokio::select! {
@@ -141,8 +143,7 @@ impl RunningNode {
             _ = self.server.ended() => {}
             _ = self.writer.ended() => {}
             () = panicked(self.cluster_tasks.as_mut()) => {}
-            () = ledger_ended(self.ledger_tasks.as_mut()) => {}
-            () = self.background.panicked() => {}
+            () = self.supervisor.panicked() => {}
         }
     }
 
@@ -154,7 +155,7 @@ impl RunningNode {
     pub async fn stop(mut self) -> Result<(), StopError> {
         self.stop.send_replace(true);
         let served = self.server.ended().await;
-        self.background.stop().await;
+        self.supervisor.stop().await;
         if let Some(blobs) = self.blobs {
             blobs.stop().await;
         }
@@ -162,7 +163,7 @@ impl RunningNode {
             Some(tasks) => Some(tasks.stop().await),
             None => None,
         };
-        drop((self.cluster, self.projections));
+        drop(self.app);
         let clustered = match self.cluster_tasks {
             Some(tasks) => tasks.stop().await.map_err(|_| StopError::Cluster),
             None => Ok(()),
@@ -180,14 +181,6 @@ impl RunningNode {
 async fn panicked(tasks: Option<&mut ClusterTasks>) {
     match tasks {
         Some(tasks) => tasks.panicked().await,
-        None => std::future::pending().await,
-    }
-}
-
-/// Waits until a task of the ledger has panicked; for ever, where the node has no part in one.
-async fn ledger_ended(tasks: Option<&mut LedgerTasks>) {
-    match tasks {
-        Some(tasks) => tasks.ended().await,
         None => std::future::pending().await,
     }
 }

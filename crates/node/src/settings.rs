@@ -1,10 +1,13 @@
-//! One row of the table of settings: it gives the key, the variable, the flag and the text of the manual.
+//! The mechanism of settings. A [`Setting`] is one row of their table: it gives the key, the variable, the flag and the text of the manual.
+//!
+//! Each product brings its own rows. [`fields`] reads the tables of the file, and [`rules`] and [`git`] have what several products parse.
 
 pub(crate) mod fields;
 pub(crate) mod git;
 pub(crate) mod rules;
 
-use crate::config::{Config, ConfigError, Origin, VARIABLE_PREFIX};
+/// The prefix of the environment variables of settings.
+pub const VARIABLE_PREFIX: &str = "PLIMSOLL_";
 
 pub(crate) const MIB: u64 = 1 << 20;
 
@@ -20,9 +23,14 @@ pub(crate) const REPOSITORY: &str = "repository";
 /// The most peers that `seed` can name.
 pub const SEEDS_MAX: usize = 64;
 
+/// A configuration that contains the options of a product. The product's rows write through this, so they need not know the rest.
+pub(crate) trait Has<Options>: 'static {
+    fn options(&mut self) -> &mut Options;
+}
+
 /// A setting of a node.
-#[derive(Debug, Clone, Copy)]
-pub struct Setting {
+#[derive(Debug)]
+pub struct Setting<Config> {
     /// Its key in the file. Variable and flag follow from it.
     pub key: &'static str,
     /// The name of its value in `--help`.
@@ -36,7 +44,15 @@ pub struct Setting {
     pub(crate) set: fn(&mut Config, &str) -> Result<(), String>,
 }
 
-impl Setting {
+impl<Config> Clone for Setting<Config> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<Config> Copy for Setting<Config> {}
+
+impl<Config> Setting<Config> {
     /// The variable of the process's environment that makes it.
     #[must_use]
     pub fn variable(&self) -> String {
@@ -59,14 +75,6 @@ impl Setting {
     #[must_use]
     pub fn is_list(&self) -> bool {
         [SEED, REPOSITORY].contains(&self.key)
-    }
-
-    pub(crate) fn apply(&self, config: &mut Config, text: &str, origin: &Origin) -> Result<(), ConfigError> {
-        (self.set)(config, text).map_err(|rule| self.broken(rule, origin))
-    }
-
-    pub(crate) fn broken(&self, rule: String, origin: &Origin) -> ConfigError {
-        ConfigError::Invalid { setting: self.key, origin: origin.clone(), rule }
     }
 }
 

@@ -1,14 +1,16 @@
-//! The threads and long-running tasks of a node. [`crate::node::RunningNode::stop`] joins all of them.
+//! How the long-running tasks of a node are run. It names no product: each product starts its own tasks here.
 //!
-//! | module | runs |
+//! | module | has |
 //! |---|---|
+//! | [`supervisor`] | the tasks that start again after a panic, and those whose panic ends the node |
+//! | [`health`] | which products are down meanwhile |
+//! | [`leader`] | a task that runs only at the leader of the ledger |
 //! | [`writer`] | the thread `plimsoll-writer`, which writes projections |
-//! | [`ledger`] | the consensus, and the thread `plimsoll-ledger`, which writes the ledger's copy |
-//! | [`background`] | purging, expiry, replication and garbage collection of files, GitHub polling, fetches of repositories, certificate reloads, the disk watchdog |
-//! | [`connections`] | the HTTP server, which owns a task for each connection |
+//! | [`connections`] | the task of a server, and a task for each of its connections |
 
 pub(crate) mod connections;
 pub(crate) mod error;
+pub(crate) mod health;
 pub(crate) mod leader;
 pub(crate) mod supervisor;
 pub(crate) mod writer;

@@ -3,8 +3,8 @@
 //! Any node answers reads, ingests heads, and serves workers. The leader of the ledger does the work that is due by itself. That work is
 //! derived from the ledger, so the next leader continues it.
 //!
-//! - `setup`: the queues of a node, with their repositories and runners. `node_setup` adds webhooks and the gRPC listener.
-//!   `real_setup` makes all of them from the configured `options`, and a simulation brings its own.
+//! - `setup`: the queues of a node, with their repositories and runners. `crate::setup` makes them from the configured `options`, and a
+//!   simulation brings its own. `state` starts their tasks.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
 //! - `results` records what a build says about projects. `verdicts` reads a queue for its repository or for one project, and
@@ -17,7 +17,7 @@ pub(crate) mod error;
 pub(crate) mod ingest;
 pub(crate) mod leader;
 pub(crate) mod logs;
-pub(crate) mod metrics;
+mod metrics;
 pub(crate) mod options;
 mod project_list;
 pub(crate) mod queue_handle;
@@ -29,6 +29,7 @@ mod runner;
 pub(crate) mod runners;
 pub(crate) mod settings;
 mod setup;
+pub(crate) mod state;
 pub(crate) mod stovepipe;
 pub(crate) mod verdicts;
 pub(crate) mod views;

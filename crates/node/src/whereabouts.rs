@@ -32,6 +32,7 @@ pub(crate) mod routes;
 mod search;
 pub(crate) mod sides;
 mod source;
+pub(crate) mod state;
 #[cfg(test)]
 mod tests;
 mod verdict;

@@ -237,6 +237,11 @@ impl Directory {
         engine.map_err(of_engine)
     }
 
+    /// Whether a ledger was ever opened in the directory at `path`.
+    pub fn has_ledger(path: &Path) -> bool {
+        Self::kind_of(&path.join(LEDGER)).is_some()
+    }
+
     /// The engine a directory was made with; `None` for an empty one.
     pub fn kind_of(path: &Path) -> Option<EngineKind> {
         EngineKind::ALL.into_iter().find(|kind| path.join(kind.name()).is_dir())

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::ledger::Command;
 use plimsoll_wire::peer::ledger::Decided;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 /// The capacity of a queue, in commands.
@@ -18,13 +18,22 @@ const ENTRY_COMMANDS_MAX: usize = 512;
 /// The approximate size of an event without its texts.
 pub(super) const EVENT_BYTES: usize = 512;
 
-pub(super) struct CommandQueue(pub(super) mpsc::Sender<Request>);
+pub(super) struct CommandQueue {
+    sender: mpsc::Sender<Request>,
+    /// The task that drains the queue holds the lock. The queue outlives a panic of that task.
+    pub(super) receiver: Mutex<mpsc::Receiver<Request>>,
+}
 
 impl CommandQueue {
+    pub(super) fn new() -> Self {
+        let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+        Self { sender, receiver: Mutex::new(receiver) }
+    }
+
     /// Enqueues a command and waits for its decision. A full queue rejects it at once.
     pub(super) async fn submit(&self, command: Command, sender: NodeId, since: Instant, deadline: Instant) -> Decided {
         let (reply, decided) = oneshot::channel();
-        if self.0.try_send(Request { command, sender, since, reply }).is_err() {
+        if self.sender.try_send(Request { command, sender, since, reply }).is_err() {
             return Decided::NotTaken;
         }
         timeout_at(deadline, decided).await.ok().and_then(Result::ok).unwrap_or(Decided::Unknown)

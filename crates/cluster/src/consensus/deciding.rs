@@ -64,7 +64,8 @@ impl ReadOnly {
 }
 
 /// Decides the queued commands while this node is the leader, and rejects them otherwise.
-pub(super) async fn run(shared: Arc<Shared>, queue: mpsc::Receiver<Request>) {
+pub(super) async fn run(shared: Arc<Shared>) {
+    let queue = &mut *shared.to_decide.receiver.lock().await;
     let mut decider = Decider { shared: &shared, queue, backlog: VecDeque::new(), decided_here: BTreeSet::new() };
     loop {
         if decider.backlog.is_empty() {
@@ -84,7 +85,7 @@ pub(super) async fn run(shared: Arc<Shared>, queue: mpsc::Receiver<Request>) {
 
 struct Decider<'a> {
     shared: &'a Shared,
-    queue: mpsc::Receiver<Request>,
+    queue: &'a mut mpsc::Receiver<Request>,
     backlog: VecDeque<Request>,
     /// Used only by [`Bug::KeyForgotten`].
     decided_here: BTreeSet<CommandId>,

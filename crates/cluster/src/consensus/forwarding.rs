@@ -7,14 +7,14 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use plimsoll_domain::ledger::Command;
 use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
-use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::command_queue::{QUEUE_MAX, Request, next_batch, reject};
 use super::peers::Unanswered;
 use super::shared::Shared;
 
-pub(super) async fn run(shared: Arc<Shared>, mut queue: mpsc::Receiver<Request>) {
+pub(super) async fn run(shared: Arc<Shared>) {
+    let mut queue = shared.to_forward.receiver.lock().await;
     let mut backlog = VecDeque::new();
     let mut in_flight = FuturesUnordered::new();
     loop {

@@ -1,6 +1,7 @@
-//! [`Consensus`], a node's handle to the ledger, and the start and shutdown of its tasks.
+//! [`Consensus`], a node's handle to the ledger, and the start and shutdown of its Raft server.
 
 use std::fmt;
+use std::sync::atomic::AtomicU8;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -13,21 +14,18 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerDisk, LedgerError, Verification};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::peer::ledger::{Answer, LeaseCall, Question};
-use tokio::sync::{mpsc, watch};
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::command_queue::{CommandQueue, QUEUE_MAX};
+use super::command_queue::CommandQueue;
 use super::error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 use super::leases::Leases;
 use super::peers::Peers;
 use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
-use super::state_machine::{self, Progress};
+use super::state_machine::Progress;
 use super::status::{LedgerState, LedgerStatus};
-use super::{
-    bootstrap, deciding, election, forwarding, leadership, quorum_recovery, read_index, rpc_handlers, submitting,
-    voters,
-};
+use super::{bootstrap, quorum_recovery, read_index, rpc_handlers, submitting};
 use crate::clock::NodeClock;
 use crate::mutex::lock;
 
@@ -57,11 +55,9 @@ impl fmt::Debug for Consensus {
 }
 
 impl Consensus {
-    /// Starts the Raft server, if this node has a seat or forms a ledger alone, and the background tasks.
-    pub async fn start(options: ConsensusOptions) -> Result<(Self, ConsensusTasks), StartError> {
+    /// Starts the Raft server, if this node has a seat or forms a ledger alone. The caller has to [run](Consensus::run) each task.
+    pub async fn start(options: ConsensusOptions) -> Result<Self, StartError> {
         let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
-        let (to_decide, deciding_queue) = mpsc::channel(QUEUE_MAX);
-        let (to_forward, forwarding_queue) = mpsc::channel(QUEUE_MAX);
         let mut progress = Progress::default();
         progress.reset_to(&disk.ledger().applied()?);
         let (seat, served_before_start) = (disk.ledger().seat()?, disk.ledger().shown_up_to()?);
@@ -73,8 +69,8 @@ impl Consensus {
             clock,
             served_before_start,
             random: SplitMix64::new(seed),
-            to_decide: CommandQueue(to_decide),
-            to_forward: CommandQueue(to_forward),
+            to_decide: CommandQueue::new(),
+            to_forward: CommandQueue::new(),
             seat: CurrentSeat::default(),
             progress: watch::Sender::new(progress),
             contact: LeaderContact::new(),
@@ -85,23 +81,19 @@ impl Consensus {
             freshness: Freshness::default(),
             leases: Leases::default(),
             verifying: Arc::default(),
+            failed_tasks: AtomicU8::new(0),
         });
         if let Some(seat) = seat {
             bootstrap::start_raft(&shared, seat).await?;
         } else if forms_alone && shared.other_members().is_empty() {
             bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
         }
-        let mut tasks = JoinSet::new();
-        tasks.spawn(bootstrap::run(Arc::clone(&shared)));
-        tasks.spawn(election::run(Arc::clone(&shared)));
-        tasks.spawn(leadership::run(Arc::clone(&shared)));
-        tasks.spawn(voters::run(Arc::clone(&shared)));
-        tasks.spawn(read_index::run(Arc::clone(&shared)));
-        tasks.spawn(state_machine::sync_applied(shared.disk.clone(), shared.progress.clone()));
-        tasks.spawn(forwarding::run(Arc::clone(&shared), forwarding_queue));
-        tasks.spawn(deciding::run(Arc::clone(&shared), deciding_queue));
-        let consensus = Self { shared };
-        Ok((consensus.clone(), ConsensusTasks { consensus, tasks, has_ended: false }))
+        Ok(Self { shared })
+    }
+
+    /// Stops the Raft server, once the owner has dropped the tasks. Pending commands get no decision.
+    pub async fn stop(self) {
+        drop(timeout(self.shared.timing().heartbeat * 20, self.shared.seat.close()).await);
     }
 
     /// Executes a command. Returns the sequence number of the event that answers it, once this node has applied that event.
@@ -317,32 +309,5 @@ pub(crate) struct WeakConsensus(Weak<Shared>);
 impl WeakConsensus {
     pub(crate) fn upgrade(&self) -> Option<Consensus> {
         self.0.upgrade().map(|shared| Consensus { shared })
-    }
-}
-
-/// The owner of the background tasks.
-#[derive(Debug)]
-pub struct ConsensusTasks {
-    consensus: Consensus,
-    tasks: JoinSet<()>,
-    has_ended: bool,
-}
-
-impl ConsensusTasks {
-    /// Stops the tasks and the Raft server. Pending commands get no decision.
-    pub async fn stop(mut self) {
-        self.tasks.shutdown().await;
-        let shared = &self.consensus.shared;
-        drop(timeout(shared.timing().heartbeat * 20, shared.seat.close()).await);
-    }
-
-    /// Waits until a task panics. The node has to stop then: openraft keeps running, and would prevent the election of another leader.
-    /// Cancel-safe, and may be called again.
-    pub async fn ended(&mut self) {
-        if !self.has_ended {
-            let ended = self.tasks.join_next().await;
-            tracing::error!(?ended, "a task of the ledger has failed");
-            self.has_ended = true;
-        }
     }
 }

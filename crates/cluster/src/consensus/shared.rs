@@ -3,7 +3,7 @@
 //! Each piece of mutable state is private to one small type, and each field of [`Shared`] names the modules that change it.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -60,6 +60,8 @@ pub(super) struct Shared {
     pub(super) leases: Leases,
     /// Held by `Consensus::verify`, which needs memory for a whole state.
     pub(super) verifying: Arc<AsyncMutex<()>>,
+    /// A bit for each task that has panicked and does not run again yet. Changed by `tasks`.
+    pub(super) failed_tasks: AtomicU8,
 }
 
 impl Shared {
@@ -90,9 +92,12 @@ impl Shared {
         self.contact.silence().is_some_and(|silence| silence < self.timing().election * election_timeouts)
     }
 
-    /// Whether this node is fit to lead: its disk has room, its clock is right, and its state has not diverged.
+    /// Whether this node is fit to lead: its disk has room, its clock is right, its state has not diverged, and all its tasks run.
     pub(super) fn may_lead(&self) -> bool {
-        self.disk.has_room() && self.peers.may_lead() && !self.divergence.has_diverged()
+        self.disk.has_room()
+            && self.peers.may_lead()
+            && !self.divergence.has_diverged()
+            && self.failed_tasks.load(Ordering::Relaxed) == 0
     }
 
     /// Whether this node is the leader, but is unfit, cannot commit, or has not heard from a quorum for two election timeouts.

@@ -120,7 +120,7 @@ struct Node {
     id: NodeId,
     consensus: Consensus,
     engine: Memory,
-    tasks: ConsensusTasks,
+    tasks: JoinSet<()>,
     disk: JoinHandle<()>,
 }
 
@@ -155,7 +155,8 @@ impl Net {
             forms_alone,
             seed,
         };
-        let (consensus, tasks) = Consensus::start(options).await.unwrap();
+        let consensus = Consensus::start(options).await.unwrap();
+        let tasks = ConsensusTask::ALL.map(|task| consensus.clone().run(task)).into_iter().collect();
         self.0.lock().unwrap().nodes.insert(id, consensus.clone());
         Node { id, consensus, engine, tasks, disk: working }
     }

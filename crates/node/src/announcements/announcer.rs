@@ -22,10 +22,10 @@ use super::commenter::{Commenter, Writes};
 use super::rollout::Context;
 use super::webhook_event;
 use crate::environments::order::short_name;
-use crate::forge_api::account::Account;
-use crate::forge_api::client::Client;
+use crate::environments::state::AllEnvironments;
 use crate::forges::comments::Comments;
-use crate::http::app::App;
+use crate::forges::state::Forges;
+use crate::http::remote_server::Dialer;
 use crate::tasks::leader::while_leading;
 use crate::validation::leader::webhooks::{DEPLOYED, Webhook};
 
@@ -66,30 +66,32 @@ enum FollowError {
 
 /// An announcer for each repository with `comment`, and one for each tenant of a webhook that asks for deployments.
 pub(crate) fn announcers(
-    app: &App,
+    forges: &Forges,
+    environments: &Arc<AllEnvironments>,
     ledger: &Consensus,
     webhooks: &[Arc<Webhook>],
-    client_of: impl Fn(&TenantId, &Account) -> Client,
+    dialer: &Dialer,
 ) -> Vec<Announcer> {
     let new = |tenant: &TenantId, name: String, audience| {
-        let health = app.sources.get(tenant, SourceKind::Announcer, &name);
+        let health = forges.reports.sources.get(tenant, SourceKind::Announcer, &name);
         let consumer = Consumer::parse(name).inspect_err(|rule| health.failed(format_args!("its name {rule}"))).ok()?;
-        let context = Context { app: app.clone(), ledger: ledger.clone(), tenant: tenant.clone(), consumer, health };
+        let context =
+            Context { all: Arc::clone(environments), ledger: ledger.clone(), tenant: tenant.clone(), consumer, health };
         Some(Announcer { context, audience, started_at: ledger.now() })
     };
     let mut announcers = Vec::new();
-    for repository in app.repositories.all() {
+    for repository in forges.repositories.all() {
         let Some(options) = repository.settings.forge.as_ref().filter(|forge| !forge.comment.is_empty()) else {
             continue;
         };
         let tenant = &repository.settings.tenant;
-        let forge = Comments::new(options.clone(), client_of(tenant, &options.account));
+        let forge = Comments::new(options.clone(), forges.client(tenant, &options.account, dialer));
         let commenter = Commenter::new(Arc::clone(repository), forge);
         let name = format!("comments:{}", repository.name.as_ref().unwrap_or(&options.path));
         announcers.extend(new(tenant, name, Audience::PullRequests(Box::new(commenter))));
     }
     for webhook in webhooks.iter().filter(|webhook| webhook.options.events.contains(&DEPLOYED)) {
-        for tenant in webhook.options.tenant.clone().map_or_else(|| app.access.tenants(), |only| [only].into()) {
+        for tenant in webhook.options.tenant.clone().map_or_else(|| forges.app.access.tenants(), |only| [only].into()) {
             let name = format!("webhook:{}", webhook.options.name);
             announcers.extend(new(&tenant, name, Audience::Webhook(Arc::clone(webhook))));
         }
@@ -181,7 +183,7 @@ impl Announcer {
                 Some(rollout)
             }
             Audience::Webhook(webhook) => {
-                let repositories = context.app.repositories.of(&context.tenant);
+                let repositories = context.all.repositories.of(&context.tenant);
                 let rollout = context.rollout(repositories, environment, environment.name.clone()).await?;
                 if is_news {
                     webhook.deliver(&webhook_event::message(context, environment, rollout.as_ref()).await?).await;

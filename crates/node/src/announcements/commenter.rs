@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use plimsoll_domain::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::whereabouts::EnvironmentPrefix;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 use tokio::time::sleep;
@@ -66,7 +67,8 @@ impl Commenter {
     }
 
     pub(super) fn lists(&self, environment: &EnvironmentName) -> bool {
-        self.forge.options.comment.iter().any(|listed| is_same(&self.repository, listed, environment))
+        let prefix = EnvironmentPrefix(self.repository.name.as_ref());
+        self.forge.options.comment.iter().any(|listed| prefix.matches_in_any_case(listed, environment))
     }
 
     pub(super) async fn announce(
@@ -170,22 +172,16 @@ fn select(differences: &[Difference], writes: Writes) -> Vec<Pending> {
 async fn listed(context: &Context, comparer: &Comparer, names: &[EnvironmentName]) -> Result<Vec<Listed>, LedgerError> {
     let environments = context.environments()?;
     let all = environments.in_order().await?;
-    let sides = Sides { comparer, repositories: &context.app.repositories, environments: &environments };
+    let sides = Sides { comparer, repositories: &context.all.repositories, environments: &environments };
+    let prefix = EnvironmentPrefix(comparer.repository.name.as_ref());
     let mut listed = Vec::new();
     for name in names {
         let mut deployments = Vec::new();
-        for environment in all.iter().filter(|one| is_same(&comparer.repository, name, &one.name)) {
+        for environment in all.iter().filter(|environment| prefix.matches_in_any_case(name, &environment.name)) {
             deployments.extend(sides.deployed_commits(environment).collect::<Result<Vec<_>, _>>()?);
         }
         deployments.sort_by_key(|deployment| Reverse(deployment.at));
         listed.push((name.clone(), deployments));
     }
     Ok(listed)
-}
-
-/// A forge's `acme/web/Production` counts as `production`.
-fn is_same(repository: &Followed, one: &EnvironmentName, other: &EnvironmentName) -> bool {
-    let prefix = repository.name.as_ref().map(|name| format!("{name}/")).unwrap_or_default();
-    let [one, other] = [one.as_str(), other.as_str()].map(|name| name.strip_prefix(&prefix).unwrap_or(name));
-    one.eq_ignore_ascii_case(other)
 }

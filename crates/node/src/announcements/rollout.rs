@@ -13,8 +13,8 @@ use plimsoll_store::ledger::LedgerError;
 use tokio::time::{Instant, sleep};
 
 use crate::environments::order::repository_of;
+use crate::environments::state::AllEnvironments;
 use crate::environments::view::Environments;
-use crate::http::app::App;
 use crate::reports::sources::SourceHealth;
 use crate::repositories::followed::Followed;
 use crate::whereabouts::comparison::Comparer;
@@ -27,7 +27,7 @@ const FETCH_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What the announcer of one consumer reads, and where it reports its failures.
 pub(super) struct Context {
-    pub(super) app: App,
+    pub(super) all: Arc<AllEnvironments>,
     pub(super) ledger: Consensus,
     pub(super) tenant: TenantId,
     pub(super) consumer: Consumer,
@@ -48,7 +48,7 @@ pub(super) struct Rollout {
 
 impl Context {
     pub(super) fn environments(&self) -> Result<Environments<'_>, LedgerError> {
-        self.app.environments(&self.ledger, &self.tenant)
+        self.all.of(&self.ledger, &self.tenant)
     }
 
     pub(super) fn succeeded(&self) {
@@ -63,7 +63,7 @@ impl Context {
         name: EnvironmentName,
     ) -> Result<Option<Rollout>, LedgerError> {
         let Some((comparer, to)) = self.find_commit(candidates, environment).await? else { return Ok(None) };
-        let (repositories, sequence) = (&self.app.repositories, environment.current.sequence);
+        let (repositories, sequence) = (&self.all.repositories, environment.current.sequence);
         let baseline = self.consumer.baseline(&self.ledger.ledger().tenant(&self.tenant), &name)?;
         let mut from = baseline.and_then(|subject| comparer.commit_of(repositories, &subject));
         if from.is_none() {
@@ -89,7 +89,7 @@ impl Context {
                 let is_fresh = repository.status().age.is_some_and(|age| age < began.elapsed());
                 let comparer =
                     Comparer { repository: Arc::clone(repository), history: repository.view(began).await?.history };
-                if let Some(commit) = comparer.commit_of(&self.app.repositories, &environment.current.subject) {
+                if let Some(commit) = comparer.commit_of(&self.all.repositories, &environment.current.subject) {
                     return Ok(Some((comparer, commit)));
                 }
                 if !is_fresh && repository.upstream.is_some() && self.may_have(repository, environment) {
@@ -110,7 +110,7 @@ impl Context {
     }
 
     fn may_have(&self, repository: &Arc<Followed>, environment: &Environment) -> bool {
-        let named = repository_of(environment).and_then(|name| self.app.repositories.named(&self.tenant, &name));
+        let named = repository_of(environment).and_then(|name| self.all.repositories.named(&self.tenant, &name));
         let commit = CommitRef::at_end_of(environment.current.subject.as_str());
         named.is_some_and(|named| Arc::ptr_eq(named, repository))
             || commit.is_some_and(|commit| commit.may_be_in(repository.name.as_ref()))

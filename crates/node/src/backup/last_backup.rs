@@ -5,10 +5,19 @@ use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::record::v1::{decode_number, encode_number};
 
+use crate::http::app::App;
+use crate::metrics::text_format::{gauge, or_nan};
+
 const NOTE: &str = "last-backup";
 
+pub(crate) fn render_metrics(app: &App, text: &mut String) {
+    let age = read(&app.projections).map(|time| app.clock.time().since(time).as_secs());
+    let help = "Age of the last verified backup that was read from this node; NaN if there was none.";
+    gauge(text, "plimsoll_backup_age_seconds", help).value(or_nan(age));
+}
+
 /// `None` if there was none, or the note cannot be read.
-pub(crate) fn read(projections: &Projections) -> Option<UnixNanos> {
+fn read(projections: &Projections) -> Option<UnixNanos> {
     decode_number(&projections.note(NOTE).ok()??).ok().map(UnixNanos::new)
 }
 

@@ -31,8 +31,8 @@ use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
 use plimsoll_wire::record::v1::decode_fact;
 use thiserror::Error;
 
-pub use super::restore_marks::has_store;
 use super::restore_marks::{DRILL, UNFINISHED};
+pub use super::restore_marks::{has_ledger, has_store};
 use crate::platform::system_time;
 
 /// A file in that folder, which shows that a restore has made it.

@@ -30,3 +30,9 @@ pub(crate) fn refuse_unfinished(path: &Path) -> Result<(), DirectoryError> {
 pub fn has_store(path: &Path) -> bool {
     Directory::kind_of(path).is_some()
 }
+
+/// Whether a node has ever opened a ledger in a directory. One that has always run with `--only projections` has not.
+#[must_use]
+pub fn has_ledger(path: &Path) -> bool {
+    Directory::has_ledger(path)
+}

@@ -3,10 +3,11 @@
 //! The node keeps no state for a backup, and holds no snapshot: facts and events are only ever added, so a reader that goes up to a point
 //! has all that the node had there. The rate limit does not apply, as it is that of one tenant.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::FromRequestParts;
+use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, header};
@@ -31,8 +32,9 @@ use crate::http::documented_problems::{OfBackup, OfBackupReport};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_whole};
 use crate::http::ledger::{ledger_of, not_found};
+use crate::http::mounted::Mounted;
 use crate::http::response::json;
-use crate::packages::routes::incoming_bytes::blobs_of;
+use crate::packages::state::Packages;
 
 /// The approximate size of a page of facts or events, and the most events or files in one.
 const PAGE_BYTES: usize = 1 << 20;
@@ -41,7 +43,7 @@ const PAGE_ITEMS: usize = 1_000;
 /// The leader drops the files of a deleted package within about a second.
 const DELETIONS_WAIT_MAX: Duration = Duration::from_secs(3);
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {
     OpenApiRouter::new()
         .routes(routes!(get_backup_point))
         .routes(routes!(get_backup_facts))
@@ -54,10 +56,10 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// A caller with the scope `backup`.
 struct BackupReader(Caller);
 
-impl FromRequestParts<App> for BackupReader {
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for BackupReader {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
         app.access.authorize_backup(&head.headers).map(Self)
     }
 }
@@ -254,6 +256,7 @@ parameters! {
 )]
 async fn get_backup_piece(
     app: App,
+    State(packages): State<Arc<Packages>>,
     BackupReader(caller): BackupReader,
     Query(Piece { tenant, digest, offset }): Query<Piece>,
 ) -> Result<Response, ApiError> {
@@ -263,7 +266,8 @@ async fn get_backup_piece(
     }
     // It is read whole, so that a damaged piece is a problem document and not a broken connection.
     let read = || async {
-        let mut reader = blobs_of(&app)?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
+        let mut reader =
+            packages.blob_store()?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
         let mut piece = Vec::new();
         while let Some(part) = reader.next().await? {
             piece.extend_from_slice(&part);

@@ -6,7 +6,7 @@ use std::thread;
 
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTasks};
+use plimsoll_cluster::consensus::{self, Alone, Consensus, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, SeatId};
 use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
 use plimsoll_store::options::FreeBytes;
@@ -15,12 +15,14 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::platform::{LedgerStorage, Writing};
+use crate::http::ledger::LEDGER;
+use crate::platform::{LedgerStorage, Platform, Writing};
+use crate::tasks::supervisor::Supervisor;
 
-/// The tasks of the ledger. Dropping it ends the consensus, and the writer a moment later.
+/// The Raft server and the writer of the ledger. They end when the last handle to the ledger is dropped.
 #[derive(Debug)]
 pub(crate) struct LedgerTasks {
-    consensus: ConsensusTasks,
+    consensus: Consensus,
     /// Closed when the writer is done.
     written: oneshot::Receiver<()>,
     _tasks: JoinSet<()>,
@@ -68,22 +70,28 @@ impl Peers<'_> {
 
 /// Starts a node's part in the ledger, over an engine of its own. Where there is none, or it cannot be used, the node does all else.
 pub(crate) async fn start(
-    storage: Option<LedgerStorage>,
-    (writing, free_bytes): (&Writing, FreeBytes),
+    platform: &mut Platform,
     peers: Peers<'_>,
+    supervisor: &mut Supervisor,
     seed: u64,
 ) -> Option<(Consensus, LedgerTasks)> {
-    let storage = storage.filter(|_| peers.have_ledgers())?;
-    let started = try_to_start(storage, (writing, free_bytes), peers, seed).await;
-    started.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger")).ok()
+    let storage = platform.ledger.take().filter(|_| peers.have_ledgers())?;
+    let started = try_to_start(storage, platform.writing.clone(), Arc::clone(&platform.free_bytes), peers, seed).await;
+    let tasks =
+        started.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger")).ok()?;
+    for task in ConsensusTask::ALL {
+        supervisor.spawn(LEDGER, tasks.consensus.clone(), move |consensus| consensus.run(task));
+    }
+    Some((tasks.consensus.clone(), tasks))
 }
 
 async fn try_to_start(
     storage: LedgerStorage,
-    (writing, free_bytes): (&Writing, FreeBytes),
+    writing: Writing,
+    free_bytes: FreeBytes,
     peers: Peers<'_>,
     seed: u64,
-) -> Result<(Consensus, LedgerTasks), StartError> {
+) -> Result<LedgerTasks, StartError> {
     let LedgerStorage { engine, log_kept, is_restored } = storage;
     let mut writer = LedgerWriter::open(engine)?;
     if is_restored {
@@ -107,14 +115,13 @@ async fn try_to_start(
             thread::Builder::new().name("plimsoll-ledger".to_owned()).spawn(run)?;
         }
         Writing::Tasks(sync) => {
-            let sync = Arc::clone(sync);
             tasks.spawn(async move {
                 work.run_as_task(|| sync()).await;
                 drop(done);
             });
         }
     }
-    let (consensus, consensus_tasks) = match peers {
+    let consensus = match peers {
         Peers::Members(cluster) => cluster.start_ledger(disk, seed).await?,
         Peers::Alone { node, region, lacks_peer_port, clock } => {
             let peers = Arc::new(Alone { node, region });
@@ -122,16 +129,11 @@ async fn try_to_start(
             Consensus::start(options).await?
         }
     };
-    Ok((consensus, LedgerTasks { consensus: consensus_tasks, written, _tasks: tasks }))
+    Ok(LedgerTasks { consensus, written, _tasks: tasks })
 }
 
 impl LedgerTasks {
-    /// Waits until a task of the consensus has panicked. May be asked again.
-    pub(crate) async fn ended(&mut self) {
-        self.consensus.ended().await;
-    }
-
-    /// Stops the consensus. Returns a future that waits for the writer, which ends when the last handle to the ledger is dropped.
+    /// Stops the Raft server. Returns a future that waits for the writer, which ends when the last handle to the ledger is dropped.
     pub(crate) async fn stop(self) -> impl Future<Output = ()> {
         let Self { consensus, written, _tasks: tasks } = self;
         consensus.stop().await;

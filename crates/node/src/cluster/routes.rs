@@ -11,9 +11,10 @@ mod nodes;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::app::App;
+use crate::cluster::state::Overview;
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Overview>> {
     OpenApiRouter::new()
         .routes(routes!(activity::list_activity))
         .routes(routes!(nodes::list_nodes))
@@ -22,6 +23,11 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(members::post_leave))
         .routes(routes!(members::delete_member))
         .routes(routes!(members::put_cut, members::delete_cut))
+}
+
+/// The routes that need the ledger.
+pub(crate) fn ledger_router() -> OpenApiRouter<Mounted<()>> {
+    OpenApiRouter::new()
         .routes(routes!(events::get_events))
         .routes(routes!(event_origin::get_origin))
         .routes(routes!(ledger::post_ledger))

@@ -6,8 +6,9 @@ use toml::{Table, Value};
 
 use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
+use crate::config::Setting;
 use crate::http::access::{BearerToken, Scopes, TokenRule};
-use crate::settings::{Setting, TOKENS};
+use crate::settings::TOKENS;
 use crate::{environments, repositories, validation};
 
 /// The parts of a file that can be read only when the API tokens are known.

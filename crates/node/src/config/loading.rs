@@ -181,7 +181,7 @@ pub fn unknown_variables<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<&'
 
 /// Variables that are not the node's, and not wrong: what the command line takes besides settings, and what Kubernetes
 /// sets for a service named `plimsoll`.
-const OTHER_VARIABLES: [&str; 7] = ["CONFIG", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
+const OTHER_VARIABLES: [&str; 8] = ["CONFIG", "ONLY", "RESTORED", "TOKENS_FILE", "URL", "TOKEN", "PORT", "SERVICE"];
 
 fn is_unknown(name: &str) -> bool {
     let Some(rest) = name.strip_prefix(VARIABLE_PREFIX) else { return false };

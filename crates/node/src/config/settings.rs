@@ -7,9 +7,13 @@ mod limits;
 mod process;
 mod storage;
 
-use crate::forges::{self, github};
-use crate::settings::Setting;
-use crate::{packages, repositories};
+use super::{Config, Setting};
+use crate::forges::github::{self, GithubOptions};
+use crate::forges::options::WebhookSecrets;
+use crate::packages::PackageOptions;
+use crate::repositories::settings::Locations;
+use crate::settings::Has;
+use crate::{forges, packages, repositories};
 
 /// Settings about one subject.
 #[derive(Debug, Clone, Copy)]
@@ -27,13 +31,37 @@ pub const SETTING_GROUPS: &[SettingGroup] = &[
     SettingGroup { heading: "Clients and TLS", settings: clients::SETTINGS },
     SettingGroup { heading: "API tokens and access", settings: access::SETTINGS },
     SettingGroup { heading: "Cluster", settings: cluster::SETTINGS },
-    SettingGroup { heading: "Packages", settings: packages::settings::SETTINGS },
-    SettingGroup { heading: "Repositories", settings: repositories::settings::SETTINGS },
-    SettingGroup { heading: "GitHub", settings: github::settings::SETTINGS },
-    SettingGroup { heading: "GitLab and Gitea", settings: forges::settings::SETTINGS },
+    SettingGroup { heading: "Packages", settings: packages::settings::rows() },
+    SettingGroup { heading: "Repositories", settings: repositories::settings::rows() },
+    SettingGroup { heading: "GitHub", settings: github::settings::rows() },
+    SettingGroup { heading: "GitLab and Gitea", settings: forges::settings::rows() },
     SettingGroup { heading: "Limits and quotas", settings: limits::SETTINGS },
     SettingGroup { heading: "Shutdown and log", settings: process::SETTINGS },
 ];
+
+impl Has<PackageOptions> for Config {
+    fn options(&mut self) -> &mut PackageOptions {
+        &mut self.packages
+    }
+}
+
+impl Has<Locations> for Config {
+    fn options(&mut self) -> &mut Locations {
+        &mut self.validation.repository_locations
+    }
+}
+
+impl Has<GithubOptions> for Config {
+    fn options(&mut self) -> &mut GithubOptions {
+        &mut self.github
+    }
+}
+
+impl Has<WebhookSecrets> for Config {
+    fn options(&mut self) -> &mut WebhookSecrets {
+        &mut self.validation.forge_secrets
+    }
+}
 
 /// All settings, in the order of [`SETTING_GROUPS`].
 pub const SETTINGS: &[Setting] = &settings_of_all_groups::<{ settings_count() }>();

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::options::WebhookSecrets;
 use crate::repositories::options::RepositoryOptions;
+use crate::repositories::settings::Locations;
 use crate::validation::leader::webhooks::WebhookOptions;
 use crate::validation::options::QueueOptions;
 
@@ -17,8 +18,7 @@ pub struct ValidationOptions {
     pub(crate) queues: Vec<QueueOptions>,
     pub(crate) webhooks: Vec<WebhookOptions>,
     pub(crate) forge_secrets: WebhookSecrets,
-    /// The setting `repository`, as it was given.
-    pub(crate) repository_locations: Vec<String>,
+    pub(crate) repository_locations: Locations,
     /// `[[repositories]]`, then an entry for each of `repository_locations`.
     pub(crate) repositories: Vec<RepositoryOptions>,
     pub(crate) environments: ConfiguredEnvironments,

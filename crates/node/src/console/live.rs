@@ -111,7 +111,8 @@ impl Follower {
         visit.api.console.live_pages.fetch_add(1, Ordering::Relaxed);
         let (artifacts, ledger) =
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
-        let histories = app.repositories.of(tenant).iter().map(|repository| repository.watch_history()).collect();
+        let repositories = visit.api.console.repositories.of(tenant);
+        let histories = repositories.iter().map(|repository| repository.watch_history()).collect();
         Self { artifacts, ledger, histories, last: None, _permit: permit, _counted: app.metrics.stream(), visit }
     }
 

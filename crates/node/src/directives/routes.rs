@@ -9,9 +9,10 @@ mod tree;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::app::App;
+use crate::directives::comparison_cache::ComparisonCache;
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<ComparisonCache>> {
     OpenApiRouter::new()
         .routes(routes!(directive::list_directives))
         .routes(routes!(

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 
 use super::reported_commit::{ReportedCommit, candidates, why_unlinked};
 use super::reported_image::{Link, link};
+use super::state::AllEnvironments;
 use super::view::Environments;
-use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::ledger::Writing;
 use crate::reports::backlog::{Sender, Submitted, with_quorum};
@@ -27,7 +27,7 @@ use crate::repositories::followed::{Followed, WAIT_MAX};
 
 /// One request to `PUT /environments/{name}`.
 pub(super) struct Deploying<'a> {
-    pub(super) app: &'a App,
+    pub(super) all: &'a AllEnvironments,
     pub(super) writing: &'a Writing,
     pub(super) name: EnvironmentName,
     pub(super) expected: Expected,
@@ -49,7 +49,7 @@ impl Deploying<'_> {
     }
 
     fn environments(&self) -> Result<Environments<'_>, LedgerError> {
-        self.app.environments(&self.writing.ledger, &self.writing.tenant)
+        self.all.of(&self.writing.ledger, &self.writing.tenant)
     }
 
     /// A stray space would make a second environment that looks like the first. One that is stored under such a name stays reachable.
@@ -100,7 +100,7 @@ impl Deploying<'_> {
         {
             return Ok(Target::Package(id));
         }
-        let reported = ReportedCommit::parse(&self.app.repositories, &self.writing.tenant, self.candidates(), text)?;
+        let reported = ReportedCommit::parse(&self.all.repositories, &self.writing.tenant, self.candidates(), text)?;
         // The same text may have meant another commit the first time: tags move, and nodes fetch them at different times.
         Ok(Target::Commit(match self.first_subject().await?.filter(|first| reported.was_stored_as(first)) {
             Some(first) => first,
@@ -120,9 +120,9 @@ impl Deploying<'_> {
     }
 
     fn candidates(&self) -> &[Arc<Followed>] {
-        let settings = self.app.configured_environments.get(&self.writing.tenant, &self.name);
+        let settings = self.all.configured.get(&self.writing.tenant, &self.name);
         candidates(
-            &self.app.repositories,
+            &self.all.repositories,
             &self.writing.tenant,
             settings.and_then(|settings| settings.repository.as_ref()),
         )
@@ -157,7 +157,7 @@ impl Deploying<'_> {
         if !self.may_wait {
             return self.writing.submit(timed).await.map(Submitted::Recorded);
         }
-        let waiting = self.app.backlog.of(tenant);
+        let waiting = self.all.reports.backlog.of(tenant);
         let command = ledger::Command {
             tenant: tenant.clone(),
             actor: actor.clone(),
@@ -173,11 +173,15 @@ impl Deploying<'_> {
         {
             // In that form, a rollback looks like a repeat while the deployment before it is in the backlog.
             if is_upgrading && self.environments()?.is_pending(&self.name)? {
-                self.app.backlog.keep(ledger, ledger::Command { id: id.next(), ..command }, Sender::Job).await?;
+                self.all
+                    .reports
+                    .backlog
+                    .keep(ledger, ledger::Command { id: id.next(), ..command }, Sender::Job)
+                    .await?;
             }
             return Ok(Submitted::Recorded(by));
         }
-        Ok(self.app.backlog.keep(ledger, command, Sender::Job).await?)
+        Ok(self.all.reports.backlog.keep(ledger, command, Sender::Job).await?)
     }
 
     /// The environment as the report has left it, so that a retry gets the first answer.
@@ -205,7 +209,7 @@ impl Deploying<'_> {
         let deadline = if is_kept { Instant::now() } else { Instant::now() + WAIT_MAX };
         let warning = match unlinked {
             Some(cause) => Some(cause),
-            None => why_unlinked(&self.app.repositories, &self.writing.tenant, &reported.subject, deadline).await,
+            None => why_unlinked(&self.all.repositories, &self.writing.tenant, &reported.subject, deadline).await,
         };
         let deleted = || Environment {
             name: self.name.clone(),

@@ -1,6 +1,9 @@
 //! `/environments`: what runs where, and what ran before.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
@@ -13,11 +16,12 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::deploying::Deploying;
-use crate::http::app::App;
+use super::state::AllEnvironments;
 use crate::http::documented_problems::{OfDeployment, OfEnvironmentWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, RESPOND_ASYNC, expected_version, parameters, prefers_async};
 use crate::http::ledger::{Reading, Writing, entity_tag, to_json};
+use crate::http::mounted::Mounted;
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
@@ -32,7 +36,7 @@ parameters! {
     }
 }
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<AllEnvironments>> {
     OpenApiRouter::new()
         .routes(routes!(list_environments))
         .routes(routes!(get_environment, put_environment, delete_environment))
@@ -47,13 +51,13 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     responses((status = 200, description = "A page of the list.", body = v1::EnvironmentPage), OfTaggedRead),
 )]
 async fn list_environments(
-    app: App,
+    State(all): State<Arc<AllEnvironments>>,
     reading: TaggedReading,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
     let after = paging.after(List::Environments, |name| EnvironmentName::parse(name).ok())?;
-    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let environments = all.of(&reading.ledger, &reading.tenant)?;
     let found = environments.by_name(after, limit + 1).await?;
     let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
     let epochs = reading.epochs()?;
@@ -72,12 +76,12 @@ async fn list_environments(
     responses((status = 200, description = "The environment.", body = v1::Environment), OfTaggedRead),
 )]
 async fn get_environment(
-    app: App,
+    State(all): State<Arc<AllEnvironments>>,
     reading: TaggedReading,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let environments = all.of(&reading.ledger, &reading.tenant)?;
     let environment = environments.get(&name)?.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
     let shown = environments.environment_json(&environment, &reading.epochs()?);
     if shown.current.pending {
@@ -96,14 +100,14 @@ async fn get_environment(
     responses((status = 200, description = "A page of the list.", body = v1::DeploymentPage), OfTaggedRead),
 )]
 async fn list_deployments(
-    app: App,
+    State(all): State<Arc<AllEnvironments>>,
     reading: TaggedReading,
     EnvironmentPath { name }: EnvironmentPath,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
     let before = place_before_page(&reading, &name, &paging)?;
-    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let environments = all.of(&reading.ledger, &reading.tenant)?;
     let found = environments.history(&name, before).take(limit + 1);
     let found = found.collect::<Result<Vec<_>, _>>()?;
     if found.is_empty() && before.is_none() {
@@ -143,7 +147,7 @@ async fn list_deployments(
     ),
 )]
 async fn put_environment(
-    app: App,
+    State(all): State<Arc<AllEnvironments>>,
     mut writing: Writing,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
@@ -159,7 +163,7 @@ async fn put_environment(
         ));
     }
     let report = writing.receive_json(&head, body).await?;
-    let receipt = Deploying { app: &app, writing: &writing, name, expected, may_wait }.run(report).await?;
+    let receipt = Deploying { all: &all, writing: &writing, name, expected, may_wait }.run(report).await?;
     let running = &receipt.environment.current;
     Ok(if running.pending {
         (StatusCode::ACCEPTED, [("preference-applied", RESPOND_ASYNC)], json(&receipt)).into_response()

@@ -25,6 +25,7 @@ use crate::http::remote_server::{Dialer, Keep, Unanswered, Url};
 use crate::reports::sources::SourceHealth;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
+use crate::tasks::leader::while_leading;
 
 /// A rollout serves two versions in turn, so a version counts only after this many equal answers in a row.
 const EQUAL_ANSWERS: usize = 3;
@@ -81,12 +82,14 @@ impl Streak {
 }
 
 impl VersionPoller {
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(self: Arc<Self>) {
+        while_leading(&self.ledger, || self.poll_forever()).await;
+    }
+
+    async fn poll_forever(&self) {
         let mut streak = Streak::default();
         loop {
-            if !self.ledger.leads() {
-                streak = Streak::default();
-            } else if let Err(error) = self.poll(&mut streak).await {
+            if let Err(error) = self.poll(&mut streak).await {
                 streak = Streak::default();
                 self.health.failed(error);
             } else {

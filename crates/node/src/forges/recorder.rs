@@ -4,12 +4,11 @@ use futures_util::future::{OptionFuture, join};
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{self, News, PullRequestUrl};
-use plimsoll_domain::ledger::environments::{
-    self, EnvironmentName, EnvironmentUrl, Target, Timing, TooFarAhead, counts_from,
-};
+use plimsoll_domain::ledger::environments::{self, EnvironmentUrl, Target, Timing, TooFarAhead, counts_from};
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::{Action, CommitId};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
+use plimsoll_domain::whereabouts::EnvironmentPrefix;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
 use tokio::task::yield_now;
@@ -160,7 +159,7 @@ impl<'a> Recorder<'a> {
         let Some(repository) = followed.name.as_ref().filter(|_| counts) else { return Ok(()) };
         check_id(id.number)?;
         let command = environments::Command::Deploy {
-            name: EnvironmentName::parse(format!("{repository}/{environment}")).map_err(|_| RecordError::Name)?,
+            name: EnvironmentPrefix(Some(repository)).full_name(&environment).ok_or(RecordError::Name)?,
             target: Target::Commit(Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?),
             url: url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok()),
             expected: Expected::Unsaid,

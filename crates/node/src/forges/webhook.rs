@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
 use super::report::{Check, Report};
 use crate::forge_api::forge::Forge;
-use crate::http::app::App;
+use crate::forges::state::Forges;
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, check_media_type, parameters, read_up_to};
@@ -50,7 +50,7 @@ parameters! {
 
 /// A tenant's webhook for one forge.
 pub(super) struct Webhook<'a> {
-    app: &'a App,
+    forges: &'a Forges,
     tenant: &'a TenantId,
     forge: Forge,
     secrets: Vec<&'a Secret>,
@@ -58,35 +58,41 @@ pub(super) struct Webhook<'a> {
 }
 
 /// Makes the configured webhooks show in the status before their first delivery, and also the checks that no forge can report.
-pub(crate) fn register(app: &App) {
-    for followed in app.repositories.all().filter(|followed| followed.settings.forge.is_none()) {
+pub(crate) fn register(forges: &Forges) {
+    for followed in forges.repositories.all().filter(|followed| followed.settings.forge.is_none()) {
         let tenant = &followed.settings.tenant;
         let has_webhook =
-            Forge::ALL.into_iter().flat_map(|forge| secrets(app, forge)).any(|(owner, _)| owner == tenant);
+            Forge::ALL.into_iter().flat_map(|forge| secrets(forges, forge)).any(|(owner, _)| owner == tenant);
         for queue in followed.queues.iter().filter(|queue| !has_webhook && !queue.settings.checks.is_empty()) {
-            let health = app.sources.get(tenant, SourceKind::Poll, queue.settings.name.as_str());
+            let health = forges.reports.sources.get(tenant, SourceKind::Poll, queue.settings.name.as_str());
             health.failed(
                 "no forge reports the checks of this queue: set `forge` for its repository in [[repositories]]",
             );
         }
     }
     for forge in Forge::ALL {
-        for (tenant, _) in secrets(app, forge) {
-            app.sources.get(tenant, SourceKind::Webhook, forge.name());
+        for (tenant, _) in secrets(forges, forge) {
+            forges.reports.sources.get(tenant, SourceKind::Webhook, forge.name());
         }
     }
 }
 
 impl<'a> Webhook<'a> {
-    pub(super) fn of(app: &'a App, tenant: &'a TenantId, forge: Forge) -> Result<Self, ApiError> {
-        let own = secrets(app, forge).iter().filter(|(owner, _)| owner == tenant);
+    pub(super) fn of(forges: &'a Forges, tenant: &'a TenantId, forge: Forge) -> Result<Self, ApiError> {
+        let own = secrets(forges, forge).iter().filter(|(owner, _)| owner == tenant);
         let secrets: Vec<&Secret> = own.map(|(_, secret)| secret).collect();
         let name = forge.name();
         if secrets.is_empty() {
             let detail = format!("this node accepts no webhooks for the tenant: {name}_secrets has no secret for it");
             return Err(ApiError::new(Kind::NoSuchRoute, detail));
         }
-        Ok(Self { app, tenant, forge, secrets, health: app.sources.get(tenant, SourceKind::Webhook, name) })
+        Ok(Self {
+            forges,
+            tenant,
+            forge,
+            secrets,
+            health: forges.reports.sources.get(tenant, SourceKind::Webhook, name),
+        })
     }
 
     /// The whole body, if it is signed as GitHub and Gitea do it.
@@ -107,7 +113,8 @@ impl<'a> Webhook<'a> {
         check_media_type(headers, MediaType::Json)
             .inspect_err(|_| self.health.failed("the content type of the webhook must be application/json"))?;
         // The signature can be checked only once the body is there.
-        let body = read_up_to(BODY_BYTES_MAX, self.app.requests.body_memory.of_anonymous(), headers, body).await?;
+        let body =
+            read_up_to(BODY_BYTES_MAX, self.forges.app.requests.body_memory.of_anonymous(), headers, body).await?;
         if self.secrets.iter().any(|secret| is_authentic(secret, &body)) {
             return Ok(body);
         }
@@ -146,7 +153,7 @@ impl<'a> Webhook<'a> {
     /// Answers an authentic delivery, and notes how it went.
     pub(super) fn answer(&self, outcome: Result<(), ApiError>) -> Result<StatusCode, ApiError> {
         match &outcome {
-            Ok(()) => self.health.delivered(self.app.clock.time()),
+            Ok(()) => self.health.delivered(self.forges.app.clock.time()),
             // The detail may quote the body, so only the sender gets it.
             Err(error) => self.health.failed(format!("a delivery was answered with {}", error.kind().name())),
         }
@@ -154,11 +161,12 @@ impl<'a> Webhook<'a> {
     }
 
     pub(super) fn recorder(&self) -> Result<Recorder<'a>, ApiError> {
-        Ok(Recorder::new(ledger_of(self.app)?, self.tenant, self.forge).with_backlog(&self.app.backlog))
+        Ok(Recorder::new(ledger_of(&self.forges.app)?, self.tenant, self.forge)
+            .with_backlog(&self.forges.reports.backlog))
     }
 
     pub(super) fn permit(&self) -> Result<Permit, ApiError> {
-        self.app.requests.limits.ledger_writes.acquire_for(self.tenant)
+        self.forges.app.requests.limits.ledger_writes.acquire_for(self.tenant)
     }
 
     async fn record_check(&self, queue: &Arc<QueueHandle>, check: &Check) -> Result<(), ApiError> {
@@ -171,7 +179,7 @@ impl<'a> Webhook<'a> {
 
     /// A repository that is connected to one forge ignores its namesake at another.
     fn repository(&self, path: &RepositoryName) -> Option<&'a Arc<Followed>> {
-        self.app.repositories.of(self.tenant).iter().find(|followed| match &followed.settings.forge {
+        self.forges.repositories.of(self.tenant).iter().find(|followed| match &followed.settings.forge {
             Some(options) => options.account.forge == self.forge && options.path == *path,
             None => {
                 let mut of_queues = followed.queues.iter().filter_map(|queue| queue.settings.repository.as_deref());
@@ -186,11 +194,11 @@ async fn read_branch(queue: &Arc<QueueHandle>, wait_max: Duration) {
     drop(timeout(wait_max, refresh(queue)).await);
 }
 
-fn secrets(app: &App, forge: Forge) -> &[(TenantId, Secret)] {
+fn secrets(forges: &Forges, forge: Forge) -> &[(TenantId, Secret)] {
     match forge {
-        Forge::Github => &app.github.secrets,
-        Forge::Gitlab => &app.forge_secrets.gitlab,
-        Forge::Gitea => &app.forge_secrets.gitea,
+        Forge::Github => &forges.github.secrets,
+        Forge::Gitlab => &forges.secrets.gitlab,
+        Forge::Gitea => &forges.secrets.gitea,
     }
 }
 

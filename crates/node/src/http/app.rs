@@ -1,51 +1,30 @@
-//! The state that all handlers share.
+//! What the handlers of all products share: the two planes, access, and the limits of requests.
 
-use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use axum::extract::FromRequestParts;
 use http::HeaderMap;
-use http::request::Parts;
-use plimsoll_cluster::blobs::BlobStore;
 use plimsoll_cluster::clock::NodeClock;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
-use plimsoll_domain::id::{Author, Region, TenantId};
+use plimsoll_domain::id::{Region, TenantId};
 use plimsoll_domain::ledger::Actor;
-use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::options::FreeBytes;
 use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 
-use crate::cluster::own_program::OwnProgram;
-use crate::directives::comparison_cache::ComparisonCache;
-use crate::environments::settings::ConfiguredEnvironments;
-use crate::environments::view::Environments;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
-use crate::http::access::{Access, Caller, Scope};
-use crate::http::body_memory::BodyMemory;
-use crate::http::concurrency_limits::ConcurrencyLimits;
-use crate::http::error::ApiError;
-use crate::http::rate_limits::RateLimits;
-use crate::http::response_memory::ResponseMemory;
-use crate::http::turns::AllTurns;
+use super::access::{Access, Caller, Scope};
+use super::body_memory::BodyMemory;
+use super::concurrency_limits::ConcurrencyLimits;
+use super::error::{ApiError, OPERATOR_RETRY, STORE_RETRY};
+use super::rate_limits::RateLimits;
+use super::response_memory::ResponseMemory;
+use super::turns::AllTurns;
 use crate::metrics::Metrics;
-use crate::packages::PackageOptions;
-use crate::packages::file_quota::FileQuota;
-use crate::packages::upload_joins::UploadJoins;
-use crate::packages::upload_leases::UploadLeases;
-use crate::reports::backlog::Backlog;
-use crate::reports::sources::Sources;
-use crate::repositories::all::Repositories;
-use crate::validation::queues::Queues;
-use crate::whereabouts::lookup::Indexes;
-use crate::whereabouts::merge_times::MergeTimes;
+use crate::tasks::health::{Health, Product};
 
-/// A handle to the parts of a node. Cheap to clone.
+/// A handle to the kernel of a node. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct App {
     inner: Arc<Inner>,
@@ -59,36 +38,22 @@ pub(crate) struct Inner {
     pub(crate) clock: NodeClock,
     /// Its cluster; `None` for a node alone.
     pub(crate) cluster: Option<Cluster>,
-    /// Its part in the ledger; `None` where the copy cannot be opened.
+    /// Its part in the ledger; `None` if the copy is not open.
     pub(crate) ledger: Option<Consensus>,
-    /// Where it keeps the bytes of files; `None` where it keeps none.
-    pub(crate) blobs: Option<BlobStore>,
     /// Whether the data directory belongs to a cluster, but the node was started without `peer_listen`.
     pub(crate) lacks_peer_port: bool,
-    /// For such a node: whether a member had an earlier release when it last heard of them.
-    pub(crate) had_earlier_release: bool,
-    /// How long a write waits for other members' disks.
-    pub(crate) ack_timeout: Duration,
-    /// Whether an admin may cut the node off from its peers, for a test.
-    pub(crate) has_test_controls: bool,
     /// Whether the data directory was restored for a drill.
     pub(crate) is_drill: bool,
     pub(crate) access: Access,
     pub(crate) rate_limits: RateLimits,
-    pub(crate) github: GithubOptions,
-    pub(crate) forge_secrets: WebhookSecrets,
-    pub(crate) packages: PackageOptions,
-    pub(crate) queues: Queues,
-    pub(crate) repositories: Repositories,
-    pub(crate) configured_environments: ConfiguredEnvironments,
-    pub(crate) backlog: Arc<Backlog>,
-    pub(crate) sources: Sources,
-    pub(crate) indexes: Indexes,
     pub(crate) metrics: Metrics,
+    pub(crate) health: Arc<Health>,
+    /// Whether the node was started with `--only projections`.
+    pub(crate) runs_only_projections: bool,
     /// Becomes true when the node stops: long answers (waits, event streams, batches) end then.
     pub(crate) stopping: watch::Receiver<bool>,
     /// Whether the node is about to stop: it serves all, and says that it is not ready.
-    pub(crate) draining: Arc<AtomicBool>,
+    pub(crate) draining: AtomicBool,
     /// The number of log lines that were dropped because their reader was too slow.
     pub(crate) log_lines_lost: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// The room on the data disk.
@@ -105,23 +70,8 @@ pub(crate) struct RequestState {
     pub(crate) body_memory: BodyMemory,
     pub(crate) response_memory: ResponseMemory,
     pub(crate) turns: AllTurns,
-    pub(crate) comparison_cache: ComparisonCache,
-    pub(crate) merge_times: MergeTimes,
-    pub(crate) upload_leases: UploadLeases,
-    pub(crate) upload_joins: UploadJoins,
-    pub(crate) file_quota: Arc<FileQuota>,
-    /// Set by the owner of the node, if its program is the command line.
-    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
     /// Set by the owner of the node, if requests must name a loopback host.
-    pub(crate) is_loopback_only: Arc<AtomicBool>,
-}
-
-impl FromRequestParts<Self> for App {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(_: &mut Parts, app: &Self) -> Result<Self, Infallible> {
-        Ok(app.clone())
-    }
+    pub(crate) is_loopback_only: AtomicBool,
 }
 
 impl std::ops::Deref for App {
@@ -142,13 +92,16 @@ impl App {
         Self { inner: Arc::clone(&self.inner), sessions: Some(sessions) }
     }
 
-    /// A tenant's environments as this node shows them now.
-    pub(crate) fn environments<'a>(
-        &'a self,
-        ledger: &'a Consensus,
-        tenant: &'a TenantId,
-    ) -> Result<Environments<'a>, LedgerError> {
-        Environments::new(ledger, tenant, &self.configured_environments, &self.repositories, &self.backlog.of(tenant))
+    /// Refuses a request for products beside the projection store, unless all of them run.
+    pub(crate) fn require(&self, products: &[Product]) -> Result<(), ApiError> {
+        if self.runs_only_projections {
+            let detail = "this node was started with `--only projections`: ask a node that was started without it";
+            return Err(ApiError::new(Kind::ProductUnavailable, detail).retry_after(OPERATOR_RETRY));
+        }
+        match self.health.trouble(|product| products.contains(&product)) {
+            Some(trouble) => Err(ApiError::new(Kind::ProductUnavailable, trouble).retry_after(STORE_RETRY)),
+            None => Ok(()),
+        }
     }
 
     /// Whether balancers are being told that the node stops.
@@ -180,30 +133,6 @@ impl App {
         let (tenant, actor) = self.access.identify(headers, scope)?;
         self.rate_limits.check(&Caller::with_token(&tenant))?;
         Ok((tenant, actor))
-    }
-
-    /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
-    /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
-    pub(crate) fn authorize_write(&self, headers: &HeaderMap) -> Result<(TenantId, Author), ApiError> {
-        let (tenant, actor) = self.identify(headers, Scope::Write)?;
-        if self.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
-            let detail = "the node is new, and has not reached the members of its cluster yet";
-            return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
-        }
-        Ok((tenant, actor.into()))
-    }
-
-    /// Call this before a write of projections: see [`Cluster::clock_checked`].
-    pub(crate) async fn clock_checked(&self) {
-        if let Some(cluster) = &self.cluster {
-            cluster.clock_checked().await;
-        }
-    }
-
-    /// The author to store with a write: none while a member has an earlier release, which could not read it.
-    pub(crate) fn storable(&self, author: &Author) -> Option<Author> {
-        let has_earlier_release = self.cluster.as_ref().map_or(self.had_earlier_release, Cluster::has_earlier_release);
-        (!has_earlier_release).then(|| author.clone())
     }
 }
 
@@ -243,32 +172,21 @@ mod fixture {
             let (projections, writer) = Projections::open(Arc::new(Memory::new()), identity, &options).unwrap();
             let token: crate::http::access::BearerToken = "default:secret".parse().unwrap();
             let app = Self::new(Inner {
-                configured_environments: ConfiguredEnvironments::default(),
-                backlog: Backlog::open(&projections).unwrap(),
-                sources: Sources::default(),
                 projections,
                 region: Region::parse("default").unwrap(),
                 clock: NodeClock::start(Arc::clone(&options.wall_clock)),
                 cluster: None,
                 ledger: None,
-                blobs: None,
                 lacks_peer_port: false,
-                had_earlier_release: false,
-                ack_timeout: Duration::from_secs(1),
-                has_test_controls: false,
                 is_drill: false,
                 access: Access::new(vec![token], None),
                 rate_limits: RateLimits::new(None),
-                github: GithubOptions::default(),
-                forge_secrets: WebhookSecrets::default(),
-                packages: PackageOptions::default(),
-                queues: Queues::default(),
-                repositories: Repositories::default(),
-                indexes: Indexes::default(),
-                metrics: Metrics::new(identity.node, []),
-                // Leaked, so that the receivers do not take its end for the node's.
-                draining: Arc::default(),
+                health: Arc::default(),
+                runs_only_projections: false,
+                metrics: Metrics::new([]),
+                draining: AtomicBool::default(),
                 log_lines_lost: Arc::new(|| 0),
+                // Leaked, so that the receivers do not take its end for the node's.
                 stopping: Box::leak(Box::new(watch::Sender::new(false))).subscribe(),
                 free_bytes,
                 reserve_bytes: 0,

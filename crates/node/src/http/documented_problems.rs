@@ -49,45 +49,46 @@ problems! {
     OfLeaving: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, UnderReplicated;
     OfForgetting: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, InvalidField;
     OfClientProgram: MethodNotAllowed, NotFound;
-    OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority;
-    OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull;
+    OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull, ProductUnavailable;
     OfListing: MethodNotAllowed;
+    OfRepositoryList: MethodNotAllowed, ProductUnavailable;
     OfProjectionList: MethodNotAllowed, PositionGone, NotYetReplicated;
     OfChanges: MethodNotAllowed, PositionGone;
     OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, PositionGone, NotYetReplicated;
-    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority;
+    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
     OfLedgerWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherVersion, KeyReused,
-        VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+        VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
     OfPackageWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, BytesNotHere,
         PackageFinalized, PackageOpen, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull,
-        QuotaExceeded;
-    OfUploadRead: MethodNotAllowed, NotFound, LedgerNotFormed, UploadUnreachable;
+        QuotaExceeded, ProductUnavailable;
+    OfUploadRead: MethodNotAllowed, NotFound, LedgerNotFormed, UploadUnreachable, ProductUnavailable;
     OfUpload: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
-        UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded;
+        UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
     OfCompletion: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
-        UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull;
+        UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, ProductUnavailable;
     OfRetentionWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, KeyReused, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown;
-    OfPackageDeletion: MethodNotAllowed, NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
-    OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority;
-    OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority;
+        NoMajority, OutcomeUnknown, ProductUnavailable;
+    OfPackageDeletion: MethodNotAllowed, NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
+    OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority, ProductUnavailable;
     OfDelivery: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NoSuchRoute, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, ClockFenced, DiskFull;
+        NoMajority, ClockFenced, DiskFull, ProductUnavailable;
     OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused;
+        NoMajority, OutcomeUnknown, KeyReused, ProductUnavailable;
     OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable, OtherRunner;
+        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
     OfVerdict: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, BranchNotFound, SourceUnavailable, OtherRunner;
+        NoMajority, OutcomeUnknown, KeyReused, BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
     OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, LeaseLost, OtherRunner;
+        NoMajority, OutcomeUnknown, LeaseLost, OtherRunner, ProductUnavailable;
     OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
-        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown;
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
     OfDeployment: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
-        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull;
-    OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority;
-    OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees;
-    OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed;
+        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull, ProductUnavailable;
+    OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees, ProductUnavailable;
+    OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed, ProductUnavailable;
     OfRetirement: NoSuchRoute, NotProjected, MethodNotAllowed, ProjectionMoved, InvalidField, MigrationPending, ClockFenced,
         DiskFull;
 }

@@ -16,7 +16,8 @@ use crate::http::app::App;
 
 /// Whether this node cannot store a write to the ledger, and another member may.
 pub(crate) fn is_needed(app: &App) -> bool {
-    app.cluster.as_ref().is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
+    let cluster = app.cluster.as_ref().filter(|_| !app.runs_only_projections);
+    cluster.is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
 }
 
 pub(crate) async fn hand_on(app: App, request: Request<Body>) -> Result<Response, ApiError> {

@@ -28,8 +28,13 @@ use super::extract::{
 use super::freshness::STALENESS_MS;
 use super::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::http::app::App;
+use crate::http::mounted::Mounted;
+use crate::tasks::health::Product;
 
 pub(crate) const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
+
+/// The tasks of the consensus are supervised as a product of this name.
+pub(crate) const LEDGER: Product = "ledger";
 
 /// How long a client should wait for an election.
 pub(crate) const ELECTION_RETRY: Duration = Duration::from_secs(1);
@@ -80,10 +85,10 @@ pub(crate) struct Reading {
     pub(crate) age: HeaderValue,
 }
 
-impl FromRequestParts<App> for Reading {
+impl<Own: Send + Sync> FromRequestParts<Mounted<Own>> for Reading {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Own>) -> Result<Self, ApiError> {
         Self::begin(app, &head.headers).await
     }
 }
@@ -165,10 +170,10 @@ pub(crate) struct Writing {
     pub(crate) permit: Option<Permit>,
 }
 
-impl FromRequestParts<App> for Writing {
+impl<Own: Send + Sync> FromRequestParts<Mounted<Own>> for Writing {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Own>) -> Result<Self, ApiError> {
         Self::begin(app, &head.headers, Scope::Write)
     }
 }
@@ -187,10 +192,10 @@ impl IntoParams for Writing {
 /// A write that needs the scope `admin`.
 pub(crate) struct AdminWriting(pub(crate) Writing);
 
-impl FromRequestParts<App> for AdminWriting {
+impl<Own: Send + Sync> FromRequestParts<Mounted<Own>> for AdminWriting {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Own>) -> Result<Self, ApiError> {
         Writing::begin(app, &head.headers, Scope::Admin).map(Self)
     }
 }

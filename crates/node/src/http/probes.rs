@@ -1,33 +1,31 @@
-//! Liveness, readiness and metrics. They show no artifacts, and only the metrics can need a token.
+//! Liveness and readiness. They show no artifacts, and need no token.
 
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
-use http::{HeaderMap, StatusCode, header};
+use http::{StatusCode, header};
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::LedgerState;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::http::v1::{Health, Readiness};
-use plimsoll_wire::problem::{Kind, Problem};
+use plimsoll_wire::problem::Kind;
 use serde::Serialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::error::{ApiError, kind_of};
+use super::error::kind_of;
 use super::handing_on;
 use super::response::json;
 use crate::http::app::App;
+use crate::http::mounted::Mounted;
 
-/// The media type of Prometheus' text format.
-const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
-
-/// Whether a path is one of these.
+/// Whether a path is a probe, or the page of metrics.
 pub(crate) fn is_probe(path: &str) -> bool {
     matches!(path, "/healthz" | "/readyz" | "/metrics")
 }
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(healthz)).routes(routes!(readyz)).routes(routes!(metrics))
+pub(crate) fn router() -> OpenApiRouter<Mounted<()>> {
+    OpenApiRouter::new().routes(routes!(healthz)).routes(routes!(readyz))
 }
 
 /// Check that the process is alive, for a supervisor
@@ -134,7 +132,7 @@ fn ledger_trouble(app: &App) -> Option<String> {
     is_out.then(|| format!("the ledger is {state}"))
 }
 
-/// What is wrong between this node and the other members, or with its clock or its disk, if anything is.
+/// What is wrong between this node and the other members, or with its clock, its disk or a product, if anything is.
 pub(crate) fn trouble(app: &App) -> Option<String> {
     if app.lacks_peer_port {
         let detail = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
@@ -145,7 +143,7 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
     let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
     let of_cluster = app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app));
-    let troubles = [of_cluster, disk_trouble(app), stamps_ahead(app), clock_trouble(app)];
+    let troubles = [of_cluster, disk_trouble(app), stamps_ahead(app), clock_trouble(app), app.health.trouble(|_| true)];
     troubles.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
 }
 
@@ -174,29 +172,6 @@ fn clock_trouble(app: &App) -> Option<String> {
     Some(format!(
         "the wall clock was stepped {direction} by {seconds:.1} s: this node keeps the time that it had until {until}"
     ))
-}
-
-/// Read the metrics of the node, in the text format of Prometheus
-///
-/// They name all tenants and their queues. Anybody can read them, unless an API token of the node has the scope `metrics`: then only such
-/// a token can.
-#[utoipa::path(
-    get,
-    path = "/metrics",
-    operation_id = "metrics",
-    tag = "operations",
-    responses(
-        (status = 200, description = "The metrics", body = String, content_type = "text/plain"),
-        (status = 401, description = "The node has a token for its metrics, and the request has no known token.", body = Problem,
-            content_type = "application/problem+json"),
-        (status = 403, description = "The token lacks the scope `metrics`.", body = Problem, content_type = "application/problem+json"),
-    ),
-    security((), ("bearer" = []))
-)]
-async fn metrics(app: App, headers: HeaderMap) -> Result<Response, ApiError> {
-    app.access.authorize_metrics(&headers)?;
-    let text = crate::metrics_page::render(&app).await;
-    Ok(([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ mod connection;
 mod url;
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::Uri;
@@ -20,18 +20,21 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 /// Opens HTTP connections. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Dialer {
-    pub(crate) connector: Arc<dyn Connector>,
-    /// The certificate authorities. Without them, connections to `https` URLs fail.
-    pub(crate) https: Option<Https>,
+    connector: Arc<dyn Connector>,
+    /// The certificate authorities of the system, read at the first `https` URL.
+    https: Arc<OnceLock<Result<Https, String>>>,
 }
 
 impl Dialer {
+    pub(crate) fn new(connector: Arc<dyn Connector>) -> Self {
+        Self { connector, https: Arc::default() }
+    }
+
     /// Connects to the server of a URL.
     pub(crate) async fn open(&self, url: &Url) -> Result<Connection, Unanswered> {
-        let https = self.https.as_ref().filter(|_| url.is_https());
-        if url.is_https() && https.is_none() {
-            return Err(io::Error::other("the system has no usable certificate authorities").into());
-        }
+        let https = url.is_https().then(|| self.https.get_or_init(Https::of_the_system).as_ref()).transpose();
+        let https = https
+            .map_err(|error| io::Error::other(format!("the system has no usable certificate authorities: {error}")))?;
         let connecting = plimsoll_dial::within(CONNECT_TIME_MAX, connect(&*self.connector, https, url.server()));
         Connection::over(connecting.await.map_err(io::Error::from)??).await
     }

@@ -15,7 +15,7 @@ use super::extract::matches_none;
 use super::freshness::STALENESS_MS;
 use super::ledger::{Reading, optional_header, to_json};
 use super::response::CACHE_CONTROL;
-use crate::http::app::App;
+use crate::http::mounted::Mounted;
 
 pub(crate) struct TaggedReading {
     reading: Reading,
@@ -49,10 +49,10 @@ impl Deref for TaggedReading {
     }
 }
 
-impl FromRequestParts<App> for TaggedReading {
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TaggedReading {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
         Ok(Self { reading: Reading::begin(app, &head.headers).await?, headers: head.headers.clone() })
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use axum::Router;
 use axum::body::Body;
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::BodyExt;
@@ -22,22 +23,29 @@ use crate::http::app::Inner;
 use crate::http::cors::CorsOrigins;
 use crate::platform::DateHeader;
 use crate::platform::fixture::Handed;
+use crate::products::Products;
 use crate::routes::{ROUTES, api};
+
+/// The API of a node without tasks, with more routes.
+fn api_with(more: Router, app: &App, cors_origins: &CorsOrigins) -> Api {
+    let products = Arc::new(Products::idle(app));
+    api(ROUTES.mount(app, &products).merge(more), app, &products, cors_origins, 0)
+}
 
 /// The API of a node in memory, with two routes for tests: one panics, one waits until it is let go.
 fn test_api(cors_origins: &CorsOrigins, held: Arc<Notify>) -> (Api, App, watch::Sender<bool>) {
     let (app, _) = App::in_memory();
     let (stop, stopping) = watch::channel(false);
     let app = App::new(Inner { stopping, ..app.into_inner() });
-    let routes = ROUTES.router.clone();
-    let routes = routes.route("/panic", axum::routing::get(async || -> &'static str { panic!("on purpose") })).route(
-        "/held",
-        axum::routing::get(async move || {
-            held.notified().await;
-            "let go"
-        }),
-    );
-    let api = api(routes, app.clone(), cors_origins, 0);
+    let routes =
+        Router::new().route("/panic", axum::routing::get(async || -> &'static str { panic!("on purpose") })).route(
+            "/held",
+            axum::routing::get(async move || {
+                held.notified().await;
+                "let go"
+            }),
+        );
+    let api = api_with(routes, &app, cors_origins);
     (api, app, stop)
 }
 
@@ -224,8 +232,7 @@ async fn writes_that_are_refused_unread_are_counted() {
 async fn a_node_is_ready_until_it_cannot_take_writes() {
     let ready = |inner: Inner| async {
         let app = App::new(inner);
-        let routes = ROUTES.router.clone();
-        let answer = ask_of(&api(routes, app, &CorsOrigins::None, 0), "GET", "/readyz", &[]).await;
+        let answer = ask_of(&api_with(Router::new(), &app, &CorsOrigins::None), "GET", "/readyz", &[]).await;
         (answer.status.as_u16(), answer.body)
     };
     let inner = || {

@@ -15,9 +15,11 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::Fence;
 use plimsoll_store::ledger::LedgerError;
 use thiserror::Error;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::PackageOptions;
+use crate::tasks::leader::while_leading;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -66,21 +68,29 @@ impl GracePeriod {
 
 /// Works until it is dropped. `fence` tells why the node takes no writes, if it does not.
 pub(crate) async fn run(ledger: Consensus, fence: impl Fn() -> Option<Fence>, grace: GracePeriod) {
-    let (begun, mut history) = (Instant::now(), ClockHistory::default());
-    loop {
-        sleep(SWEEP_INTERVAL).await;
-        match fence() {
-            None | Some(Fence::Ahead) => history.record(begun.elapsed(), ledger.now()),
-            // The clock differs from those of the other members, or has not been compared yet.
-            Some(_) => history = ClockHistory::default(),
+    // Followers keep the history too, so that a new leader need not wait for it.
+    let history = watch::Sender::new(ClockHistory::default());
+    let keep_history = async {
+        let begun = Instant::now();
+        loop {
+            sleep(SWEEP_INTERVAL).await;
+            history.send_modify(|history| match fence() {
+                None | Some(Fence::Ahead) => history.record(begun.elapsed(), ledger.now()),
+                // The clock differs from those of the other members, or has not been compared yet.
+                Some(_) => *history = ClockHistory::default(),
+            });
         }
-        if !ledger.status().is_ok_and(|status| status.leader == Some(ledger.node())) {
-            continue;
+    };
+    let sweep = while_leading(&ledger, || async {
+        let mut readings = history.subscribe();
+        while readings.changed().await.is_ok() {
+            let history = readings.borrow_and_update().clone();
+            if let Err(error) = (Sweep { ledger: &ledger, history: &history, grace }).run().await {
+                tracing::warn!(%error, "expired packages are not removed yet");
+            }
         }
-        if let Err(error) = (Sweep { ledger: &ledger, history: &history, grace }).run().await {
-            tracing::warn!(%error, "expired packages are not removed yet");
-        }
-    }
+    });
+    tokio::join!(biased; keep_history, sweep);
 }
 
 /// One pass over the packages and uploads that are due.

@@ -2,15 +2,15 @@
 //!
 //! The first request reads them from the ledger's state. Later requests read only the events since.
 
-use plimsoll_domain::history::has_version;
-use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
 use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::history::has_version;
 use plimsoll_domain::id::{LedgerId, TenantId};
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageId, PackageName, Producer};
+use plimsoll_domain::whereabouts::{CommitRef, TagRef};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::record::ledger::RecordedEvent;
 use tokio::sync::{Mutex, OwnedMutexGuard};

@@ -3,7 +3,7 @@
 mod downloads;
 mod files;
 mod form;
-pub(crate) mod incoming_bytes;
+mod incoming_bytes;
 mod listing;
 mod package;
 mod retention;
@@ -12,9 +12,10 @@ mod uploads;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::app::App;
+use crate::http::mounted::Mounted;
+use crate::packages::state::Packages;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Packages>> {
     OpenApiRouter::new()
         .routes(routes!(listing::list_packages, package::post_package))
         .routes(routes!(listing::list_producers))

@@ -22,9 +22,10 @@ mod transition;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::app::App;
+use crate::http::mounted::Mounted;
+use crate::projections::plane::ProjectionPlane;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
     OpenApiRouter::new()
         .routes(routes!(transition::post_transition))
         .routes(routes!(batch::post_batch))

@@ -3,12 +3,13 @@
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::SourceStatus;
 
+use super::state::Reports;
 use crate::http::app::App;
 use crate::metrics::text_format::{counter, escaped, gauge};
 
-pub(crate) fn render(app: &App, text: &mut String) {
+pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
     let age_of = |time: &Option<String>| Some(app.clock.time().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
-    let backlog = app.backlog.status().unwrap_or_default();
+    let backlog = reports.backlog.status().unwrap_or_default();
     gauge(text, "plimsoll_backlog_reports", "Reports that wait on this node's disk for a quorum.")
         .value(backlog.reports);
     gauge(text, "plimsoll_backlog_age_seconds", "How long the oldest of them has waited.")
@@ -16,7 +17,7 @@ pub(crate) fn render(app: &App, text: &mut String) {
     counter(text, "plimsoll_backlog_refusals_total", "Reports that this node accepted, and the ledger refused later.")
         .value(backlog.refused);
 
-    let sources = app.sources.status(app.ledger.as_ref());
+    let sources = reports.sources.status(app.ledger.as_ref());
     let labels = |SourceStatus { tenant, kind, name, .. }: &SourceStatus| {
         format!("tenant=\"{tenant}\",kind=\"{kind}\",source=\"{}\"", escaped(name))
     };

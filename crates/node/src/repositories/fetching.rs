@@ -12,24 +12,26 @@ use tokio::time::{Instant, sleep_until};
 use super::all::Repositories;
 use super::followed::Followed;
 use super::graph::{Fetched, head_of};
+use crate::tasks::health::Product;
+use crate::tasks::supervisor::Supervisor;
 use crate::validation::queue_handle::QueueHandle;
+
+pub(crate) const REPOSITORIES: Product = "repositories";
 
 /// How many fetches a node runs at a time.
 const FETCHES_MAX: usize = 8;
 
-/// One task for each repository that has an upstream. They never end.
-pub(crate) fn tasks(
-    repositories: &Repositories,
-    wall_clock: &WallClock,
-) -> Vec<impl Future<Output = ()> + Send + use<>> {
+/// Starts a task for each repository that has an upstream. They need no ledger.
+pub(crate) fn start(supervisor: &mut Supervisor, repositories: &Repositories, wall_clock: &WallClock) {
     let permits = Arc::new(Semaphore::new(FETCHES_MAX));
-    let fetcher = |followed: &Arc<Followed>| {
-        let (upstream, permits) = (followed.upstream.clone()?, Arc::clone(&permits));
-        Some(Fetcher { followed: Arc::clone(followed), upstream, permits, wall_clock: Arc::clone(wall_clock) })
-    };
-    repositories.all().filter_map(fetcher).map(Fetcher::run).collect()
+    for followed in repositories.all().cloned() {
+        let Some(upstream) = followed.upstream.clone() else { continue };
+        let fetcher = Fetcher { followed, upstream, permits: Arc::clone(&permits), wall_clock: Arc::clone(wall_clock) };
+        supervisor.spawn(REPOSITORIES, fetcher, Fetcher::run);
+    }
 }
 
+#[derive(Clone)]
 struct Fetcher {
     followed: Arc<Followed>,
     upstream: Arc<dyn Upstream>,
@@ -41,8 +43,11 @@ impl Fetcher {
     async fn run(self) {
         let watchers: Vec<_> = self.followed.queues.iter().map(|queue| self.watch(queue)).collect();
         let rounds = async {
+            // After a panic, the stored commits may be ahead of the published history. So a run reads all of them again.
+            let mut is_afresh = true;
             loop {
-                self.round().await;
+                self.round(is_afresh).await;
+                is_afresh &= self.followed.schedule.borrow().error.is_some();
                 self.until_due().await;
             }
         };
@@ -82,12 +87,12 @@ impl Fetcher {
         }
     }
 
-    async fn round(&self) {
+    async fn round(&self, is_afresh: bool) {
         let Followed { settings, label, schedule, .. } = &*self.followed;
         let _permit = self.permits.acquire().await;
         let start = ((self.wall_clock)(), Instant::now());
         schedule.send_modify(|schedule| schedule.start(start.1));
-        let outcome = self.fetch().await.map(|()| start).map_err(|error| error.to_string());
+        let outcome = self.fetch(is_afresh).await.map(|()| start).map_err(|error| error.to_string());
         let (tenant, was_failing) = (&settings.tenant, schedule.borrow().error.is_some());
         match (&outcome, was_failing) {
             (Err(error), false) => tracing::warn!(%tenant, repository = %label, %error, "a repository cannot be read"),
@@ -98,12 +103,12 @@ impl Fetcher {
     }
 
     /// An error of the ledger does not fail it: requests meet that error themselves.
-    async fn fetch(&self) -> Result<(), ScmError> {
+    async fn fetch(&self, is_afresh: bool) -> Result<(), ScmError> {
         let Followed { queues, graph, schedule, .. } = &*self.followed;
         // The fetch may miss a head that comes after this.
         let heads = graph.heads().await.unwrap_or_else(|_| vec![None; queues.len()]);
         schedule.send_modify(|schedule| schedule.heads = Some(heads.clone()));
-        let (base, is_afresh) = graph.base().await;
+        let (base, is_afresh) = graph.base(is_afresh).await;
         let published = match self.upstream.fetch(&base.refs, &base.commits).await? {
             Some((refs, commits)) => graph.replace(Fetched { refs, commits }, &heads).await,
             None if is_afresh => graph.replace(base, &heads).await,

@@ -87,10 +87,10 @@ impl Graph {
         Ok(heads)
     }
 
-    /// What the next fetch adds to, and whether that is nothing because too much of what is stored is out of reach.
-    pub(super) async fn base(&self) -> (Fetched, bool) {
+    /// What the next fetch adds to, and whether that is nothing: on request, or because too much of what is stored is out of reach.
+    pub(super) async fn base(&self, wants_afresh: bool) -> (Fetched, bool) {
         let fetched = self.fetched.lock().await;
-        if fetched.commits.len() > 2 * self.history().commit_count() + UNREACHABLE_COMMITS_SLACK {
+        if wants_afresh || fetched.commits.len() > 2 * self.history().commit_count() + UNREACHABLE_COMMITS_SLACK {
             (Fetched { refs: Refs::default(), commits: fetched.commits.emptied() }, true)
         } else {
             (fetched.clone(), false)

@@ -1,5 +1,8 @@
 //! `GET /repositories`.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -8,16 +11,18 @@ use tokio::time::Instant;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::all::Repositories;
 use super::followed::{Followed, Status};
 use crate::http::access::Scope;
 use crate::http::app::App;
-use crate::http::documented_problems::OfListing;
+use crate::http::documented_problems::OfRepositoryList;
 use crate::http::error::ApiError;
 use crate::http::extract::Query;
+use crate::http::mounted::Mounted;
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Repositories>> {
     OpenApiRouter::new().routes(routes!(list_repositories))
 }
 
@@ -29,13 +34,17 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     path = "/repositories",
     tag = "where",
     params(Paging),
-    responses((status = 200, description = "A page of the list.", body = v1::RepositoryPage), OfListing),
+    responses((status = 200, description = "A page of the list.", body = v1::RepositoryPage), OfRepositoryList),
 )]
-async fn list_repositories(app: App, head: Parts) -> Result<Response, ApiError> {
+async fn list_repositories(
+    app: App,
+    State(repositories): State<Arc<Repositories>>,
+    head: Parts,
+) -> Result<Response, ApiError> {
     let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
     let Query(paging) = Query::<Paging>::of(&head.uri)?;
     let after = paging.after(List::Repositories, |label| Some(label.to_owned()))?;
-    let all = app.repositories.of(&tenant);
+    let all = repositories.of(&tenant);
     let rest = &all[after.map_or(0, |after| all.partition_point(|followed| followed.label <= after))..];
     let (shown, later) = rest.split_at(paging.limit().min(rest.len()));
     let mut items = Vec::new();

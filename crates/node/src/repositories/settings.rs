@@ -11,7 +11,7 @@ use super::setup::RepositorySettings;
 use crate::settings::fields::{Fields, each, tables};
 use crate::settings::git::{GitOptions, is_path};
 use crate::settings::rules::path;
-use crate::settings::{REPOSITORY, Setting};
+use crate::settings::{Has, REPOSITORY, Setting};
 use crate::validation::settings::{DAY_S, git_names};
 
 /// The key of the tables.
@@ -41,16 +41,21 @@ const PATTERNS_MAX: usize = 64;
 /// A look at a clone on this machine costs little, and its user expects to see a new commit at once.
 const PATH_POLL: Duration = Duration::from_secs(2);
 
-pub(crate) const SETTINGS: &[Setting] = &[Setting {
-    key: REPOSITORY,
-    value: "URL|PATH",
-    default: "",
-    meaning: "Git repositories to follow for `plimsoll where`. They are separated by commas, or each has a flag of its own, at most \
-              1000. A path is checked for new commits every 2 seconds. This is the short form of `[[repositories]]` in the \
-              configuration file, which can also set the name, tenant, token, branches and tags.",
-    has_flag: true,
-    set: |config, text| locations(text).map(|locations| config.validation.repository_locations = locations),
-}];
+/// The setting `repository`, as it was given.
+pub(crate) type Locations = Vec<String>;
+
+pub(crate) const fn rows<Config: Has<Locations>>() -> &'static [Setting<Config>] {
+    &[Setting {
+        key: REPOSITORY,
+        value: "URL|PATH",
+        default: "",
+        meaning: "Git repositories to follow for `plimsoll where`. They are separated by commas, or each has a flag of its own, at most \
+                  1000. A path is checked for new commits every 2 seconds. This is the short form of `[[repositories]]` in the \
+                  configuration file, which can also set the name, tenant, token, branches and tags.",
+        has_flag: true,
+        set: |config, text| locations(text).map(|locations| *config.options() = locations),
+    }]
+}
 
 /// An error has the position and not the text, which may have a password.
 fn locations(text: &str) -> Result<Vec<String>, String> {

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::all::Repositories;
 use super::followed::{Followed, WAIT_MAX};
 use super::{RepositorySettings, RepositorySetup, fetching, metrics};
+use crate::tasks::supervisor::Supervisor;
 use crate::validation::queues::Queues;
 
 const MAIN: &str = "refs/heads/main";
@@ -34,11 +35,14 @@ fn at(name: Option<&str>, location: &str) -> RepositorySetup {
 }
 
 fn start(setups: &[RepositorySetup]) -> Repositories {
+    // The tasks end with the runtime of the test.
+    start_with(Box::leak(Box::default()), setups)
+}
+
+fn start_with(supervisor: &mut Supervisor, setups: &[RepositorySetup]) -> Repositories {
     let repositories = Repositories::new(setups, &Queues::default());
     let wall_clock: WallClock = Arc::new(|| UnixNanos::new(7));
-    for task in fetching::tasks(&repositories, &wall_clock) {
-        tokio::spawn(task);
-    }
+    fetching::start(supervisor, &repositories, &wall_clock);
     repositories
 }
 
@@ -185,4 +189,19 @@ async fn tenants_share_nothing_under_one_name() {
         let line = format!("plimsoll_repository_{name}{{tenant=\"{owner}\",repository=\"acme/web\"}} {value}\n");
         assert!(text.contains(&line), "{line}{text}");
     }
+}
+
+/// The panic may have come between storing the fetched commits and publishing their history.
+#[tokio::test(start_paused = true)]
+async fn the_history_is_built_again_after_a_panic_although_git_has_no_news() {
+    let git = Arc::new(FakeRepository::default());
+    git.commit(MAIN, "Begin");
+    let mut supervisor = Supervisor::default();
+    let repositories = start_with(&mut supervisor, &[setup("a", Some("acme/web"), Some(git))]);
+    let followed = &repositories.of(&tenant("a"))[0];
+    let before = followed.view(Instant::now() + WAIT_MAX).await.unwrap().history;
+    supervisor.faults[0].1.notify_one();
+    sleep(Duration::from_secs(2)).await;
+    assert!(!Arc::ptr_eq(&before, &followed.history()));
+    assert_eq!(followed.history().commit_count(), 1);
 }

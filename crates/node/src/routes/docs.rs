@@ -15,7 +15,6 @@ use http::{HeaderValue, header};
 use plimsoll_wire::problem::Kind;
 use utoipa_swagger_ui::Config;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
 
 /// Swagger UI sets styles in its elements and draws with images it carries inline.
@@ -24,7 +23,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-pub(super) fn router(description: fn() -> String) -> Router<App> {
+pub(super) fn router(description: fn() -> String) -> Router {
     // Few nodes are ever asked for it, and it would be a large part of each start.
     let text = Arc::new(LazyLock::new(move || Bytes::from(description())));
     let describe = move || {

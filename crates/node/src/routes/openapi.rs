@@ -9,8 +9,6 @@ use utoipa::openapi::{OpenApi, RefOr, Schema, Type};
 use utoipa::{Modify, OpenApi as _};
 use utoipa_axum::router::OpenApiRouter;
 
-use crate::http::app::App;
-
 pub(super) fn base() -> OpenApi {
     Base::openapi()
 }
@@ -61,7 +59,10 @@ impl Modify for Bearer {
 }
 
 /// Lists all routes of a product under one tag.
-pub(super) fn tagged(tag: &str, mut router: OpenApiRouter<App>) -> OpenApiRouter<App> {
+pub(super) fn tagged<State: Clone + Send + Sync + 'static>(
+    tag: &str,
+    mut router: OpenApiRouter<State>,
+) -> OpenApiRouter<State> {
     operations(router.get_openapi_mut()).for_each(|operation| operation.tags = Some(vec![tag.to_owned()]));
     router
 }

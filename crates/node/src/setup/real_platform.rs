@@ -20,6 +20,24 @@ use crate::platform::{DateHeader, LedgerStorage, Platform, Writing, system_time}
 impl Platform {
     /// The machine's own: its clock, its entropy, the data directory and the address of the configuration.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
+        let mut platform = Self::real_for_projections(config).await?;
+        // The node accepts transitions even if its ledger or its files cannot be opened.
+        let ledger = platform.directory.as_ref().expect("a real platform has a directory").open_ledger();
+        let ledger = ledger.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger"));
+        platform.ledger = ledger.ok().map(LedgerStorage::over);
+        let blobs = Blobs::open(&config.data_dir.join("blobs"));
+        platform.blobs =
+            blobs.inspect_err(|error| tracing::error!(%error, "this node cannot store files of packages")).ok();
+        let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
+        if !restore_marks::is_drill(&config.data_dir) {
+            platform.bucket = bucket;
+            platform.github = Some(Arc::new(Tcp));
+        }
+        Ok(platform)
+    }
+
+    /// The part of that which the projection store needs. The ledger and the files of packages stay closed.
+    pub async fn real_for_projections(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
         restore_marks::refuse_unfinished(&config.data_dir)?;
         let (directory, engine) = Directory::open(&config.data_dir, config.engine, options)?;
@@ -32,14 +50,8 @@ impl Platform {
             Some(https) => Box::new(HttpsListener { listener, https, protocol: Protocol::Http1 }),
             None => listener,
         };
-        // The node accepts transitions even if its ledger cannot be opened.
-        let ledger = directory
-            .open_ledger()
-            .inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger"));
         let seed = getrandom::u64().map_err(|_| StartError::Entropy)?;
         let path = directory.path().to_path_buf();
-        let blobs = Blobs::open(&path.join("blobs"))
-            .inspect_err(|error| tracing::error!(%error, "this node cannot store files of packages"));
         let is_drill = restore_marks::is_drill(&config.data_dir);
         if is_drill {
             tracing::warn!(
@@ -47,14 +59,13 @@ impl Platform {
             );
         }
         let peers = if is_drill { None } else { network(config).await? };
-        let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
         Ok(Self {
             wall_clock: Arc::new(system_time),
             seed,
             engine,
-            ledger: ledger.ok().map(LedgerStorage::over),
-            blobs: blobs.ok(),
-            bucket: bucket.filter(|_| !is_drill),
+            ledger: None,
+            blobs: None,
+            bucket: None,
             free_bytes: Arc::new(move || directory::free_bytes(&path)),
             writing: Writing::Threads,
             listener,
@@ -63,7 +74,7 @@ impl Platform {
             date_header: DateHeader::OfTheSystem,
             log_lines_lost: Arc::new(|| 0),
             peers,
-            github: (!is_drill).then(|| Arc::new(Tcp) as _),
+            github: None,
             directory: Some(directory),
         })
     }

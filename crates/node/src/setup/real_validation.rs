@@ -1,11 +1,9 @@
 //! Makes real repositories, runners, webhooks and the gRPC listener from the configuration.
 
-use std::cell::OnceCell;
 use std::path::Path;
 use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
-use plimsoll_dial::https::Https;
 
 use super::ValidationSetup;
 use super::real_platform::listen;
@@ -29,7 +27,11 @@ impl ValidationSetup {
     /// forge is down.
     pub async fn real(config: &Config) -> Result<Self, StartError> {
         let options = &config.validation;
-        let mut shared = Shared { mirrors: Mirrors::new(&config.data_dir), ..Shared::default() };
+        let mut shared = Shared {
+            mirrors: Mirrors::new(&config.data_dir),
+            accounts: Accounts::default(),
+            dialer: Dialer::new(Arc::new(Tcp)),
+        };
         shared.mirrors.remove_obsolete();
         if restore_marks::is_drill(&config.data_dir) {
             return Ok(Self {
@@ -66,12 +68,11 @@ impl ValidationSetup {
     }
 }
 
-/// The resources that queues, repositories and webhooks share. Each is made at its first use.
-#[derive(Default)]
+/// The resources that queues, repositories and webhooks share.
 struct Shared {
     mirrors: Mirrors,
     accounts: Accounts,
-    https: OnceCell<Option<Https>>,
+    dialer: Dialer,
 }
 
 impl Shared {
@@ -86,8 +87,7 @@ impl Shared {
             RunnerOptions::GithubActions(options) => {
                 check_secret_file(setting("runner: token_file"), &options.token_file)?;
                 let account = self.accounts.get(Forge::Github, &options.api, Token::File(options.token_file.clone()));
-                let dialer = Dialer { connector: Arc::new(Tcp), https: self.https() };
-                Some(Arc::new(GithubActions::new(options.clone(), account, dialer, Arc::new(system_time))))
+                Some(Arc::new(GithubActions::new(options.clone(), account, self.dialer.clone(), Arc::new(system_time))))
             }
         };
         Ok(QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner))
@@ -111,14 +111,7 @@ impl Shared {
 
     fn webhook(&self, options: &WebhookOptions) -> Result<Arc<Webhook>, StartError> {
         check_secret_file(format!("webhook {:?}: secret_file", options.name.as_str()), &options.secret_file)?;
-        Ok(Arc::new(Webhook::new(options.clone(), Arc::new(Tcp), self.https())))
-    }
-
-    fn https(&self) -> Option<Https> {
-        let warn = |error: &String| {
-            tracing::warn!(%error, "runners and webhooks cannot use HTTPS: the system has no usable certificate authorities");
-        };
-        self.https.get_or_init(|| Https::of_the_system().inspect_err(warn).ok()).clone()
+        Ok(Arc::new(Webhook::new(options.clone(), self.dialer.clone())))
     }
 }
 

@@ -1,57 +1,60 @@
-//! Starts and owns the periodic tasks. They hold the store open until they are stopped.
+//! Owns the background tasks, and starts a task again after it has panicked.
+//!
+//! All nodes work on the same input, so a bug tends to hit all of them at once. If it ended the process, it would stop the projection
+//! store in every region. So only the product of the failed task is down, until the task is started again.
 
-use std::cell::LazyCell;
 use std::future::pending;
 use std::sync::Arc;
+use std::time::Duration;
 
-use plimsoll_cluster::blobs::{BlobStore, Bucket};
-use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::Consensus;
-use plimsoll_cluster::net::Connector;
-use plimsoll_dial::https::Https;
-use plimsoll_domain::id::TenantId;
-use plimsoll_store::blobs::Blobs;
-use plimsoll_store::options::WallClock;
-use plimsoll_store::projection::Projections;
-use plimsoll_wire::http::v1::SourceKind;
-use tokio::sync::watch;
+use plimsoll_domain::back_off::BackOff;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
-use crate::announcements::announcer::announcers;
-use crate::environments::version_url::VersionPoller;
-use crate::forge_api::account::Account;
-use crate::forge_api::client::Client;
-use crate::forges;
-use crate::http::app::App;
-use crate::http::remote_server::Dialer;
-use crate::packages::PackageOptions;
-use crate::packages::expiry::{self, GracePeriod};
-use crate::platform::ObjectStore;
-use crate::repositories::all::Repositories;
-use crate::repositories::fetching;
-use crate::validation::leader::webhooks::Webhook;
-use crate::validation::queues::Queues;
-use crate::validation::{ValidationSetup, leader};
-use crate::whereabouts::lookup::Indexes;
+use super::health::{Health, Product};
 
-/// A set of tasks. Dropping it aborts them.
+const RESTART_BACK_OFF: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_secs(60));
+
+/// A task that has run this long before it fails starts over with the shortest back-off.
+const STABLE_AFTER: Duration = Duration::from_mins(10);
+
+/// Dropping it aborts the tasks. They hold the store open until then.
 #[derive(Debug, Default)]
-pub(crate) struct Background {
+pub(crate) struct Supervisor {
     tasks: JoinSet<()>,
+    pub(crate) health: Arc<Health>,
     has_panicked: bool,
+    /// Each supervised task, with a way to make it panic.
+    #[cfg(test)]
+    pub(crate) faults: Vec<(Product, Arc<tokio::sync::Notify>)>,
 }
 
-impl Background {
-    pub(crate) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+impl Supervisor {
+    /// Runs a task that posts and cursors depend on. Its panic ends the node.
+    pub(crate) fn spawn_essential(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(task);
     }
 
-    /// Waits until a task has panicked, as none is restarted. It is cancel safe, and may be called again.
+    /// Runs a task of a product. After a panic, `task` is called again with another clone of `state`. A task that returns is done.
+    pub(crate) fn spawn<State: Clone + Send + 'static, Task: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        product: Product,
+        state: State,
+        task: impl Fn(State) -> Task + Send + 'static,
+    ) {
+        #[cfg(test)]
+        let task = tests::with_fault(self, product, task);
+        self.health.register(product);
+        let start = move || JoinSet::from_iter([task(state.clone())]);
+        self.tasks.spawn(restart_after_panics(Arc::clone(&self.health), product, Box::new(start)));
+    }
+
+    /// Waits until an essential task has panicked. It is cancel safe, and may be called again.
     pub(crate) async fn panicked(&mut self) {
         while !self.has_panicked {
             match self.tasks.join_next().await {
                 Some(Err(error)) if error.is_panic() => {
-                    tracing::error!(%error, "a background task has failed");
+                    tracing::error!(%error, "a task of the projection store has failed");
                     self.has_panicked = true;
                 }
                 // Some have nothing to do, and end at once.
@@ -61,140 +64,107 @@ impl Background {
         }
     }
 
-    /// Ends them, and waits for that.
+    /// Ends the tasks, and waits for that.
     pub(crate) async fn stop(mut self) {
         self.tasks.shutdown().await;
     }
 }
 
-/// Starts expiry and the maintenance of files, if there is a ledger. Returns the store of files, which is replicated in a cluster.
-pub(crate) fn start_packages(
-    background: &mut Background,
-    (blobs, bucket, seed): (Option<Blobs>, Option<Arc<dyn ObjectStore>>, u64),
-    (cluster, ledger): (Option<&Cluster>, Option<&Consensus>),
-    projections: &Projections,
-    options: &PackageOptions,
-) -> Option<BlobStore> {
-    let together = |blobs: Blobs| match cluster {
-        Some(cluster) => cluster.keep_blobs(blobs, options.copies),
-        None => BlobStore::alone(blobs),
-    };
-    let bucket = bucket.map(|storage| Bucket::new(storage, options.bucket.folder(), seed));
-    let together = |blobs: Blobs| together(blobs).with_bucket(bucket);
-    let Some(ledger) = ledger else { return blobs.map(together) };
-    let projections = projections.clone();
-    let fence = move || projections.fence();
-    background.spawn(expiry::run(ledger.clone(), fence, GracePeriod::of(options)));
-    let blobs = together(blobs?.with_ledger(ledger.ledger().clone()));
-    background.spawn(blobs.clone().repair_replicas());
-    background.spawn(blobs.clone().remove_dropped(ledger.ledger().clone()));
-    background.spawn(blobs.clone().scrub(ledger.clone()));
-    background.spawn(blobs.clone().maintain_bucket(ledger.clone(), options.bucket.held_bytes_max));
-    Some(blobs)
-}
-
-/// Starts the pollers of connected repositories, and one for each tenant with a GitHub token, if there are a ledger and a connector.
-pub(crate) fn start_forges(background: &mut Background, app: &App, connector: Option<&Arc<dyn Connector>>) {
-    forges::webhook::register(app);
-    let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
-    let clock = app.clock.as_wall_clock();
-    let clients = forge_clients(app, connector);
-    for poller in forges::poller::pollers(ledger, &clock, &app.repositories, &app.github, &app.sources, clients) {
-        background.spawn(async move { poller.run().await });
-    }
-}
-
-/// Makes clients of forges. The certificate authorities are read only if one is needed.
-fn forge_clients(app: &App, connector: &Arc<dyn Connector>) -> impl Fn(&TenantId, &Account) -> Client {
-    let warn = |error: &String| tracing::warn!(%error, "forges cannot be called over HTTPS: the system has no usable certificate authorities");
-    let https = LazyCell::new(move || Https::of_the_system().inspect_err(warn).ok());
-    move |tenant, account| {
-        let dialer = Dialer { connector: Arc::clone(connector), https: https.clone() };
-        Client::new(account.clone(), dialer, app.clock.as_wall_clock()).counted(&app.metrics.github, tenant)
-    }
-}
-
-/// Starts the tasks of the validation queues, if there are any, and a ledger.
-pub(crate) fn start_validation(
-    background: &mut Background,
-    setup: &ValidationSetup,
-    (ledger, blobs): (Option<&Consensus>, Option<&BlobStore>),
-    stopping: &watch::Receiver<bool>,
-) -> Queues {
-    let Some(ledger) = ledger.filter(|_| !setup.queues.is_empty()) else { return Queues::default() };
-    for name in setup.queues.iter().map(|queue| queue.settings.name.as_str()).filter(|name| *name != name.trim()) {
-        tracing::warn!(queue = ?name, "the name of a queue begins or ends with white space, which clients have to send too");
-    }
-    let queues = Queues::new(setup.queues.clone(), ledger, blobs, stopping);
-    background.spawn(queues.clone().follow(ledger.clone()));
-    background.spawn(leader::run(queues.clone(), ledger.clone(), setup.webhooks.clone()));
-    queues
-}
-
-/// Starts to fetch the repositories. That needs no ledger.
-pub(crate) fn start_repositories(
-    background: &mut Background,
-    setup: &ValidationSetup,
-    queues: &Queues,
-    wall_clock: &WallClock,
-) -> Repositories {
-    let repositories = Repositories::new(&setup.repositories, queues);
-    for task in fetching::tasks(&repositories, wall_clock) {
-        background.spawn(task);
-    }
-    repositories
-}
-
-/// Starts to hand on the backlog, and to poll the URLs that show a version.
-pub(crate) fn start_reports(background: &mut Background, app: &App, connector: Option<&Arc<dyn Connector>>) {
-    let Some(ledger) = &app.ledger else { return };
-    background.spawn(Arc::clone(&app.backlog).hand_on(ledger.clone()));
-    let https = LazyCell::new(|| Https::of_the_system().ok());
-    for settings in app.configured_environments.iter() {
-        let (Some(url), Some(connector)) = (&settings.version_url, connector) else { continue };
-        let poller = VersionPoller {
-            settings: settings.clone(),
-            url: url.clone(),
-            dialer: Dialer { connector: Arc::clone(connector), https: https.clone() },
-            ledger: ledger.clone(),
-            repositories: app.repositories.clone(),
-            health: app.sources.get(&settings.tenant, SourceKind::VersionUrl, settings.name.as_str()),
+/// Each run is a task of the runtime, and no caught unwind, so that a simulation still ends at the first panic.
+async fn restart_after_panics(health: Arc<Health>, product: Product, start: Box<dyn Fn() -> JoinSet<()> + Send>) {
+    let mut back_off = RESTART_BACK_OFF;
+    loop {
+        let started_at = Instant::now();
+        let mut run = start();
+        let error = match run.join_next().await {
+            Some(Err(error)) if error.is_panic() => error,
+            _ => return,
         };
-        background.spawn(poller.run());
+        if started_at.elapsed() >= STABLE_AFTER {
+            back_off.reset();
+        }
+        let pause = back_off.failed();
+        tracing::error!(product, %error, restart_in_s = pause.as_secs(), "a task has failed, and its product is down");
+        health.task_failed(product);
+        sleep(pause).await;
+        health.task_restarted(product);
+        tracing::info!(product, "restarting a task that has failed");
     }
-}
-
-/// Starts to tell pull requests and webhooks about deployments. A drill has no connector, and so tells nothing.
-pub(crate) fn start_announcements(
-    background: &mut Background,
-    app: &App,
-    webhooks: &[Arc<Webhook>],
-    connector: Option<&Arc<dyn Connector>>,
-) {
-    let (Some(ledger), Some(connector)) = (&app.ledger, connector) else { return };
-    for announcer in announcers(app, ledger, webhooks, forge_clients(app, connector)) {
-        background.spawn(async move { announcer.run().await });
-    }
-}
-
-/// Starts the index of artifacts, the only one that is kept up to date in the background.
-pub(crate) fn start_indexes(background: &mut Background, projections: &Projections) -> Indexes {
-    let indexes = Indexes::default();
-    background.spawn(Arc::clone(&indexes.artifacts).follow(projections.clone()));
-    indexes
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
+    use futures_util::FutureExt as _;
+    use futures_util::future::BoxFuture;
+    use tokio::sync::Notify;
+    use tokio::time::timeout;
+
     use super::*;
 
+    /// The task, which panics wherever it happens to wait when its entry of [`Supervisor::faults`] is notified.
+    pub(super) fn with_fault<State, Task: Future<Output = ()> + Send + 'static, Start: Fn(State) -> Task>(
+        supervisor: &mut Supervisor,
+        product: Product,
+        task: Start,
+    ) -> impl Fn(State) -> BoxFuture<'static, ()> + use<State, Task, Start> {
+        let fault = Arc::new(Notify::new());
+        supervisor.faults.push((product, Arc::clone(&fault)));
+        move |state| {
+            let (task, fault) = (task(state), Arc::clone(&fault));
+            let task_or_fault = async move {
+                tokio::select! {
+                    biased;
+                    () = task => {}
+                    () = fault.notified() => panic!("on purpose"),
+                }
+            };
+            task_or_fault.boxed()
+        }
+    }
+
     #[tokio::test]
-    async fn a_task_panic_is_detected_among_finished_and_running_tasks() {
-        let mut background = Background::default();
-        background.spawn(async {});
-        background.spawn(async { panic!("on purpose") });
-        background.spawn(pending());
-        background.panicked().await;
-        background.stop().await;
+    async fn the_panic_of_an_essential_task_is_detected_among_finished_and_running_tasks() {
+        let mut supervisor = Supervisor::default();
+        supervisor.spawn_essential(async {});
+        supervisor.spawn_essential(async { panic!("on purpose") });
+        supervisor.spawn_essential(pending());
+        supervisor.panicked().await;
+        supervisor.stop().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_task_that_keeps_failing_backs_off_and_starts_over_after_a_stable_run() {
+        let mut supervisor = Supervisor::default();
+        let starts = Arc::new(Mutex::new(Vec::new()));
+        supervisor.spawn("flaky", Arc::clone(&starts), async |starts| {
+            starts.lock().unwrap().push(Instant::now());
+            if starts.lock().unwrap().len() == 9 {
+                sleep(STABLE_AFTER).await;
+            }
+            panic!("on purpose");
+        });
+        assert!(timeout(Duration::from_secs(1_000), supervisor.panicked()).await.is_err());
+        let gaps: Vec<u64> = starts.lock().unwrap().windows(2).map(|pair| (pair[1] - pair[0]).as_secs()).collect();
+        assert_eq!(gaps[..10], [1, 2, 4, 8, 16, 32, 60, 60, 601, 2]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_product_is_down_until_all_its_failed_tasks_have_restarted() {
+        let mut supervisor = Supervisor::default();
+        for product in ["broken", "broken", "fine"] {
+            supervisor.spawn(product, (), |()| pending());
+        }
+        let pause = Duration::from_millis(600);
+        for (_, fault) in &supervisor.faults[..2] {
+            fault.notify_one();
+            sleep(pause).await;
+        }
+        let health = &supervisor.health;
+        assert_eq!(health.trouble(|_| true).unwrap(), "down until a failed task has restarted: broken");
+        assert_eq!(health.trouble(|product| product == "fine"), None);
+        sleep(pause).await;
+        assert_eq!(health.trouble(|_| true), None);
     }
 }

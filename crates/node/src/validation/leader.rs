@@ -27,8 +27,7 @@ use self::webhooks::Webhook;
 use super::queues::Queues;
 use crate::tasks::leader::while_leading;
 
-pub(crate) async fn run(queues: Queues, ledger: Consensus, webhooks: Vec<Arc<Webhook>>) {
-    let started_at = ledger.now();
+pub(crate) async fn run(queues: Queues, ledger: Consensus, webhooks: Vec<Arc<Webhook>>, started_at: UnixNanos) {
     while_leading(&ledger, || async {
         let _leases = LeasesOfTerm(&ledger);
         join_all(tasks(&queues, &webhooks, started_at)).await;

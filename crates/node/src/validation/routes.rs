@@ -19,14 +19,15 @@ use utoipa_axum::routes;
 use super::error::QueueError;
 use super::queue_handle::QueueHandle;
 use super::worker_protocol::NamedAttempt;
-use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::parameters;
+use crate::http::mounted::Mounted;
+use crate::validation::state::Validation;
 
 /// How long a client should wait for source control.
 const SOURCE_RETRY: Duration = Duration::from_secs(2);
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Validation>> {
     OpenApiRouter::new()
         .routes(routes!(queues::list_queues))
         .routes(routes!(queues::get_queue, queues::put_queue))
@@ -85,8 +86,8 @@ fn request_number(text: &str) -> Result<RequestNumber, &'static str> {
 }
 
 impl QueuePath {
-    fn find<'a>(&self, app: &'a App, tenant: &TenantId) -> Result<&'a Arc<QueueHandle>, ApiError> {
-        app.queues.get(tenant, &self.queue).ok_or_else(|| {
+    fn find<'a>(&self, validation: &'a Validation, tenant: &TenantId) -> Result<&'a Arc<QueueHandle>, ApiError> {
+        validation.queues.get(tenant, &self.queue).ok_or_else(|| {
             let detail = format!("the configuration of this node has no queue {} for the tenant {tenant}", self.queue);
             ApiError::new(Kind::NotFound, detail)
         })

@@ -4,6 +4,7 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::State;
 use axum::response::Response;
 use futures_util::future::join_all;
 use http::request::Parts;
@@ -25,6 +26,7 @@ use crate::http::extract::{Query, parameters};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
 use crate::repositories::followed::{Followed, WAIT_MAX};
+use crate::whereabouts::state::WhereState;
 
 parameters! {
     pub(super) struct Compared in Query {
@@ -56,12 +58,17 @@ fn name(text: &str) -> Result<String, &'static str> {
     params(Compared, Paging, Reading),
     responses((status = 200, description = "A page of the changes.", body = v1::Comparison), OfLedgerRead),
 )]
-pub(super) async fn get_comparison(app: App, head: Parts) -> Result<Response, ApiError> {
+pub(super) async fn get_comparison(
+    app: App,
+    State(state): State<Arc<WhereState>>,
+    head: Parts,
+) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
     let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
-    let search = Search { app: &app, environments: app.environments(&reading.ledger, &reading.tenant)?, asked: &asked };
+    let search =
+        Search { state: &state, environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let (comparer, mut sides) =
-        search.run(candidates(&app, &reading, &asked)?).await.map_err(|error| reading.aged(error))?;
+        search.run(candidates(&state, &reading, &asked)?).await.map_err(|error| reading.aged(error))?;
     // An environment may have moved on since the first page.
     let position = |text: &str| {
         let mut parts = text.split(' ');
@@ -92,9 +99,9 @@ pub(super) async fn get_comparison(app: App, head: Parts) -> Result<Response, Ap
     }))
 }
 
-fn candidates<'a>(app: &'a App, reading: &Reading, asked: &Compared) -> Result<&'a [Arc<Followed>], ApiError> {
-    let Some(name) = &asked.repository else { return Ok(app.repositories.of(&reading.tenant)) };
-    let named = app.repositories.named(&reading.tenant, &RepositoryName::new(name)).map(slice::from_ref);
+fn candidates<'a>(state: &'a WhereState, reading: &Reading, asked: &Compared) -> Result<&'a [Arc<Followed>], ApiError> {
+    let Some(name) = &asked.repository else { return Ok(state.repositories.of(&reading.tenant)) };
+    let named = state.repositories.named(&reading.tenant, &RepositoryName::new(name)).map(slice::from_ref);
     named.ok_or_else(|| {
         ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
     })
@@ -102,7 +109,7 @@ fn candidates<'a>(app: &'a App, reading: &Reading, asked: &Compared) -> Result<&
 
 /// Looks for the one repository that has both sides.
 struct Search<'a> {
-    app: &'a App,
+    state: &'a WhereState,
     environments: Environments<'a>,
     asked: &'a Compared,
 }
@@ -143,7 +150,7 @@ impl Search<'_> {
             let comparer =
                 Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
             let sides =
-                Sides { comparer: &comparer, repositories: &self.app.repositories, environments: &self.environments };
+                Sides { comparer: &comparer, repositories: &self.state.repositories, environments: &self.environments };
             let Some(from) = sides.find(&self.asked.from).await? else {
                 cause.get_or_insert(why_unknown(&sides, &self.asked.from)?);
                 continue;

@@ -33,7 +33,7 @@ const ARTIFACTS_MAX: usize = 100;
 #[derive(Default)]
 pub(crate) struct Indexes {
     pub(crate) artifacts: Arc<ArtifactIndex>,
-    pub(crate) packages: PackageIndex,
+    pub(crate) packages: Arc<PackageIndex>,
 }
 
 /// No answer can be given now.

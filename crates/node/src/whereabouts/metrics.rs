@@ -9,6 +9,7 @@ use std::time::Duration;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::Environment;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 
@@ -17,6 +18,7 @@ use super::merge_times::Arrivals;
 use super::sides::{Side, Sides};
 use crate::http::app::App;
 use crate::metrics::text_format::{escaped, gauge};
+use crate::whereabouts::state::WhereState;
 
 /// The most environments of a tenant that get series. Clients choose the names, and may make an environment for each pull request.
 const ENVIRONMENTS_MAX: usize = 200;
@@ -30,17 +32,17 @@ struct Measured {
     waiting: Option<Duration>,
 }
 
-pub(crate) async fn render(app: &App, text: &mut String) {
+pub(crate) async fn render(app: &App, state: &WhereState, text: &mut String) {
     let mut all = Vec::new();
     if let Some(ledger) = &app.ledger {
-        let tenants: BTreeSet<_> = app.repositories.all().map(|repository| &repository.settings.tenant).collect();
+        let tenants: BTreeSet<_> = state.repositories.all().map(|repository| &repository.settings.tenant).collect();
         let deadline = Instant::now() + MEASURING_MAX;
         for tenant in tenants {
             // A replica that cannot be read has metrics of its own.
-            all.extend(measure(app, ledger, tenant, deadline).await.unwrap_or_default());
+            all.extend(measure(state, app.clock.time(), ledger, tenant, deadline).await.unwrap_or_default());
         }
     }
-    app.requests.merge_times.evict_unused();
+    state.merge_times.evict_unused();
     let help = "Median time from merge to running, of the changes that the latest deployment has brought.";
     let mut family = gauge(text, "plimsoll_environment_lead_time_seconds", help);
     for (labels, time) in all.iter().filter_map(|one| Some((&one.labels, one.lead_time?))) {
@@ -54,18 +56,19 @@ pub(crate) async fn render(app: &App, text: &mut String) {
 }
 
 async fn measure(
-    app: &App,
+    state: &WhereState,
+    now: UnixNanos,
     ledger: &Consensus,
     tenant: &TenantId,
     deadline: Instant,
 ) -> Result<Vec<Measured>, LedgerError> {
-    let environments = app.environments(ledger, tenant)?;
+    let environments = state.environments.of(ledger, tenant)?;
     let mut unmeasured = environments.in_order().await?;
     unmeasured.truncate(ENVIRONMENTS_MAX);
     let mut measured = Vec::new();
-    for repository in app.repositories.of(tenant) {
+    for repository in state.repositories.of(tenant) {
         let comparer = Comparer { repository: Arc::clone(repository), history: repository.history() };
-        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
         // Two repositories can share a commit, and a series must appear once.
         let own: Vec<Environment> = unmeasured.extract_if(.., |one| sides.of_environment(one).is_some()).collect();
         let all: Vec<Side> = own.iter().filter_map(|one| sides.of_environment(one)).collect();
@@ -75,8 +78,8 @@ async fn measure(
             }
             measured.push(Measured {
                 labels: format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name)),
-                lead_time: lead_time(app, ledger.ledger(), &sides, environment).await?,
-                waiting: waiting(app, ledger.ledger(), &sides, side, &all).await?,
+                lead_time: lead_time(state, ledger.ledger(), &sides, environment).await?,
+                waiting: waiting(state, now, ledger.ledger(), &sides, side, &all).await?,
             });
         }
     }
@@ -84,29 +87,30 @@ async fn measure(
 }
 
 async fn lead_time(
-    app: &App,
+    state: &WhereState,
     ledger: &Ledger,
     sides: &Sides<'_>,
     environment: &Environment,
 ) -> Result<Option<Duration>, LedgerError> {
     let latest: Vec<_> = sides.deployed_commits(environment).take(2).collect::<Result<_, _>>()?;
     let [current, previous] = &latest[..] else { return Ok(None) };
-    Ok(match app.requests.merge_times.between(ledger, sides.comparer, previous.commit, current.commit).await? {
+    Ok(match state.merge_times.between(ledger, sides.comparer, previous.commit, current.commit).await? {
         Arrivals::Merged { median, .. } => Some(current.at.since(median)),
         Arrivals::None | Arrivals::TooFarApart => None,
     })
 }
 
 async fn waiting(
-    app: &App,
+    state: &WhereState,
+    now: UnixNanos,
     ledger: &Ledger,
     sides: &Sides<'_>,
     side: &Side,
     all: &[Side],
 ) -> Result<Option<Duration>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
-    Ok(match app.requests.merge_times.between(ledger, sides.comparer, side.commit, upstream.commit).await? {
-        Arrivals::Merged { oldest, .. } => Some(app.clock.time().since(oldest)),
+    Ok(match state.merge_times.between(ledger, sides.comparer, side.commit, upstream.commit).await? {
+        Arrivals::Merged { oldest, .. } => Some(now.since(oldest)),
         Arrivals::None => Some(Duration::ZERO),
         Arrivals::TooFarApart => None,
     })

@@ -12,11 +12,11 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::extract::{any_text, parameters};
 use crate::http::page::Limit;
 use crate::repositories::followed::Followed;
+use crate::whereabouts::state::WhereState;
 
 /// Each item costs a pass over a part of the history.
 const ITEMS_MAX: usize = 100;
@@ -46,9 +46,9 @@ impl Filter {
         self.limit.unwrap_or(ITEMS_MAX)
     }
 
-    fn repositories<'a>(&self, app: &'a App, tenant: &TenantId) -> Result<&'a [Arc<Followed>], ApiError> {
-        let Some(name) = &self.repository else { return Ok(app.repositories.of(tenant)) };
-        app.repositories.named(tenant, &RepositoryName::new(name)).map(std::slice::from_ref).ok_or_else(|| {
+    fn repositories<'a>(&self, state: &'a WhereState, tenant: &TenantId) -> Result<&'a [Arc<Followed>], ApiError> {
+        let Some(name) = &self.repository else { return Ok(state.repositories.of(tenant)) };
+        state.repositories.named(tenant, &RepositoryName::new(name)).map(std::slice::from_ref).ok_or_else(|| {
             ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
         })
     }

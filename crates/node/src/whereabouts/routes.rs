@@ -1,5 +1,8 @@
 //! `GET /where`.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::LedgerState;
@@ -10,6 +13,7 @@ use utoipa_axum::routes;
 
 use super::lookup::{Lookup, LookupError};
 use super::not_found;
+use super::state::WhereState;
 use super::{answer, comparison_route, rollout};
 use crate::http::access::Scope;
 use crate::http::app::App;
@@ -17,8 +21,9 @@ use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters, wants_latest};
 use crate::http::ledger::{Reading, age_of, ledger_of};
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<WhereState>> {
     OpenApiRouter::new()
         .routes(routes!(get_where))
         .routes(routes!(comparison_route::get_comparison))
@@ -50,15 +55,15 @@ parameters! {
     ),
     responses((status = 200, description = "The steps of the change, or several matches.", body = v1::Whereabouts), OfLedgerRead),
 )]
-async fn get_where(app: App, head: Parts) -> Result<Response, ApiError> {
+async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
     let Query(Change { of }) = Query::of(&head.uri)?;
     let text = of.as_deref().map(str::trim).filter(|text| !text.is_empty()).ok_or_else(|| {
         ApiError::bad_request("of", "must name a pull request, commit, artifact, directive or package")
     })?;
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
-    let environments = app.environments(consensus, tenant)?;
-    let lookup = Lookup::new(tenant, consensus, &app.projections, &app.repositories, &app.indexes, environments);
+    let environments = state.environments.of(consensus, tenant)?;
+    let lookup = Lookup::new(tenant, consensus, &app.projections, &state.repositories, &state.indexes, environments);
     let Some(mut found) = answer(&lookup, text).await? else {
         return Err(reading.aged(not_found::explain(&lookup, text).await?));
     };

@@ -49,19 +49,25 @@ async fn another_node_leads_once_the_writer_of_the_leader_has_panicked() {
     agree(&others).await;
 }
 
-/// The deciding task is gone but openraft keeps running: no other node could lead unless this one stops.
+/// The deciding task is gone but openraft keeps running: no other node could lead unless this one steps down.
 #[tokio::test(start_paused = true)]
-async fn a_panicking_task_ends_consensus_on_its_node_and_another_node_takes_over() {
+async fn a_leader_whose_task_has_panicked_steps_down_and_may_lead_again_after_its_restart() {
     let net = Net::default();
-    let (mut leading, others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
-    let mut leader = leading.remove(0);
-    assert!(timeout(PATIENCE, leader.tasks.ended()).await.is_err());
-    net.0.lock().unwrap().broken_clock = Some(leader.id);
+    let (mut leading, mut others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
+    let mut failed = leading.remove(0);
+    assert!(timeout(PATIENCE, failed.tasks.join_next()).await.is_err());
+    net.0.lock().unwrap().broken_clock = Some(failed.id);
     assert!(others[0].put("spec", "text").await.is_err());
-    timeout(PATIENCE, leader.tasks.ended()).await.unwrap();
-    timeout(PATIENCE, leader.tasks.ended()).await.unwrap();
-    leader.tasks.stop().await;
+    assert!(timeout(PATIENCE, failed.tasks.join_next()).await.unwrap().unwrap().unwrap_err().is_panic());
+    net.0.lock().unwrap().broken_clock = None;
+    until("another node leads", || others.iter().any(Node::leads)).await;
     others[0].put("spec", "text").await.unwrap();
+    assert!(!failed.consensus.shared.may_lead());
+
+    failed.tasks.spawn(failed.consensus.clone().run(ConsensusTask::Deciding));
+    until("it may lead", || failed.consensus.shared.may_lead()).await;
+    failed.put("other", "text").await.unwrap();
+    others.push(failed);
     agree(&others).await;
 }
 
@@ -70,7 +76,8 @@ async fn a_voter_that_is_polled_while_it_stops_stays_a_voter() {
     let net = Net::default();
     let mut nodes = net.three().await;
     let follower = nodes.remove(nodes.iter().position(|node| !node.leads()).unwrap());
-    follower.tasks.stop().await;
+    drop(follower.tasks);
+    follower.consensus.clone().stop().await;
     sleep(Duration::from_secs(10)).await;
     for node in &nodes {
         assert_eq!(node.consensus.status().unwrap().voters.len(), 3);
@@ -81,7 +88,8 @@ async fn a_voter_that_is_polled_while_it_stops_stays_a_voter() {
 async fn a_node_that_stops_does_not_agree_to_a_second_ledger() {
     let node = Net::default().start(1, Memory::new(), true).await;
     node.put("spec", "text").await.unwrap();
-    node.tasks.stop().await;
+    drop(node.tasks);
+    node.consensus.clone().stop().await;
     let answer = node.consensus.answer(NodeId::new(2), Question::Accept(LedgerId::new(7))).await.unwrap();
     assert_eq!(answer, Answer::No);
 }

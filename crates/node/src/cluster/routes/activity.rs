@@ -3,20 +3,23 @@
 mod of_ledger;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
 
+use crate::cluster::state::Overview;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, TenantReader, parameters};
 use crate::http::page::Limit;
 use crate::http::response::cacheable_json;
-use crate::projections::artifact_index::LIST_WAIT_MAX;
+use crate::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
 
 parameters! {
     pub(super) struct Latest in Query {
@@ -40,11 +43,12 @@ parameters! {
 )]
 pub(super) async fn list_activity(
     app: App,
+    State(overview): State<Arc<Overview>>,
     TenantReader(tenant): TenantReader,
     Query(Latest { limit }): Query<Latest>,
 ) -> Result<Response, ApiError> {
     let limit = Limit::or_default(limit);
-    let mut items = of_artifacts(&app, &tenant, limit).await?;
+    let mut items = of_artifacts(&app, &overview.index, &tenant, limit).await?;
     // A ledger that cannot be read now does not hide the artifacts.
     if let Some(ledger) =
         app.ledger.as_ref().filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
@@ -60,8 +64,13 @@ pub(super) async fn list_activity(
     Ok(cacheable_json(&ActivityList { items }))
 }
 
-async fn of_artifacts(app: &App, tenant: &TenantId, limit: usize) -> Result<Vec<Activity>, ApiError> {
-    let changed = app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.changed().clone());
+async fn of_artifacts(
+    app: &App,
+    index: &ArtifactIndex,
+    tenant: &TenantId,
+    limit: usize,
+) -> Result<Vec<Activity>, ApiError> {
+    let changed = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.changed().clone());
     let members = app.cluster.as_ref().map(|cluster| cluster.members()).unwrap_or_default();
     let region_of = |node: NodeId| match members.iter().find(|status| status.member.node == node) {
         Some(status) => Some(status.member.region.to_string()),

@@ -4,6 +4,7 @@ use std::env::consts::{ARCH, OS};
 use std::sync::Arc;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,6 +14,7 @@ use http::StatusCode;
 use http::request::Parts;
 use plimsoll_wire::problem::Kind;
 
+use crate::cluster::state::Overview;
 use crate::http::app::App;
 use crate::http::documented_problems::OfClientProgram;
 use crate::http::error::ApiError;
@@ -48,7 +50,11 @@ parameters! {
         OfClientProgram,
     ),
 )]
-pub(super) async fn get_client(app: App, head: Parts) -> Result<Response, ApiError> {
+pub(super) async fn get_client(
+    app: App,
+    State(overview): State<Arc<Overview>>,
+    head: Parts,
+) -> Result<Response, ApiError> {
     app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
     let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");
@@ -60,7 +66,7 @@ pub(super) async fn get_client(app: App, head: Parts) -> Result<Response, ApiErr
         );
         return Err(ApiError::new(Kind::NotFound, detail).in_field("system"));
     }
-    let program = app.requests.program.get().ok_or_else(|| {
+    let program = overview.program.get().ok_or_else(|| {
         ApiError::new(
             Kind::NotFound,
             "this node does not hand out its program: it is embedded in another one, or cannot read it",

@@ -1,7 +1,9 @@
 //! The routes under `/cluster`: status, leaving, and removal of members.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
@@ -13,7 +15,7 @@ use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerStatus, 
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
-use crate::forges::github::GithubOptions;
+use crate::cluster::state::Overview;
 use crate::http::app::App;
 use crate::http::documented_problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::error::{ApiError, invalid};
@@ -30,7 +32,12 @@ use crate::http::response::json;
     tag = "cluster",
     responses((status = 200, description = "The node and its cluster.", body = ClusterStatus), OfCluster),
 )]
-pub(super) async fn get_cluster(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn get_cluster(
+    app: App,
+    State(overview): State<Arc<Overview>>,
+    _: Operator,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let facts = app.projections.fingerprint()?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
@@ -45,15 +52,19 @@ pub(super) async fn get_cluster(app: App, _: Operator, _: NoQuery) -> Result<Res
         trouble: trouble(&app),
         peer: here.map(|here| here.peer),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        ledger: app.ledger.as_ref().map(|ledger| ledger_status(ledger, &app.github)).transpose()?,
+        ledger: app
+            .ledger
+            .as_ref()
+            .map(|ledger| ledger_status(ledger, &overview.settings.github_tenants))
+            .transpose()?,
         members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
-        sources: app.sources.status(app.ledger.as_ref()),
-        backlog: app.backlog.status(),
+        sources: overview.reports.sources.status(app.ledger.as_ref()),
+        backlog: overview.reports.backlog.status(),
     };
     Ok(json(&status))
 }
 
-fn ledger_status(ledger: &Consensus, github: &GithubOptions) -> Result<LedgerStatus, ApiError> {
+fn ledger_status(ledger: &Consensus, github_tenants: &[String]) -> Result<LedgerStatus, ApiError> {
     let status = ledger.status()?;
     Ok(LedgerStatus {
         id: status.id.map(|id| id.to_string()),
@@ -62,7 +73,7 @@ fn ledger_status(ledger: &Consensus, github: &GithubOptions) -> Result<LedgerSta
         leader: status.leader.map(|leader| leader.to_string()),
         voters: status.voters.iter().map(ToString::to_string).collect(),
         applied: status.applied,
-        github_tenants: github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
+        github_tenants: github_tenants.to_vec(),
         digest: status.digest.to_string(),
     })
 }
@@ -117,22 +128,32 @@ const LEAVING_TIME_MAX: Duration = Duration::from_secs(30);
     tag = "cluster",
     responses((status = 204, description = "The node has left, and can be stopped."), OfLeaving),
 )]
-pub(super) async fn post_leave(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
+pub(super) async fn post_leave(
+    app: App,
+    State(overview): State<Arc<Overview>>,
+    _: Operator,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or_else(alone)?;
-    let _empty = app.backlog.hold_empty().await.map_err(|reports| {
+    if overview.settings.has_closed_ledger {
+        let detail = "its ledger and its files are closed, and cannot be handed over: start it without `--only projections`. \
+                      This node has not left";
+        return Err(ApiError::new(Kind::UnderReplicated, detail));
+    }
+    let _empty = overview.reports.backlog.hold_empty().await.map_err(|reports| {
         let detail = format!(
             "its backlog has reports that the ledger lacks ({reports}): see `plimsoll status`. This node has not left"
         );
         ApiError::new(Kind::UnderReplicated, detail)
     })?;
-    hand_files_over(&app).await?;
+    hand_files_over(&app, &overview).await?;
     cluster.leave(LEAVING_TIME_MAX).await.map_err(failed)?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Waits until other members have the files of packages that are here. Copying continues after the request has ended, as it may take hours.
-async fn hand_files_over(app: &App) -> Result<(), ApiError> {
-    let (Some(blobs), Some(ledger)) = (app.blobs.clone(), app.ledger.clone()) else { return Ok(()) };
+async fn hand_files_over(app: &App, overview: &Overview) -> Result<(), ApiError> {
+    let (Some(blobs), Some(ledger)) = (overview.blobs.clone(), app.ledger.clone()) else { return Ok(()) };
     let handing = tokio::spawn(async move { blobs.hand_over(ledger.ledger()).await });
     let detail = match timeout(LEAVING_TIME_MAX, handing).await {
         Ok(Ok(left)) => match left? {
@@ -201,8 +222,13 @@ fn failed(error: LeaveError) -> ApiError {
     tag = "cluster",
     responses((status = 204, description = "The node is disconnected."), OfCluster),
 )]
-pub(super) async fn put_cut(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
-    set_cut(&app, true)
+pub(super) async fn put_cut(
+    app: App,
+    State(overview): State<Arc<Overview>>,
+    _: Operator,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    set_cut(&app, &overview, true)
 }
 
 /// Reconnect the node to the other nodes
@@ -212,12 +238,17 @@ pub(super) async fn put_cut(app: App, _: Operator, _: NoQuery) -> Result<Respons
     tag = "cluster",
     responses((status = 204, description = "The node can connect again."), OfCluster),
 )]
-pub(super) async fn delete_cut(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
-    set_cut(&app, false)
+pub(super) async fn delete_cut(
+    app: App,
+    State(overview): State<Arc<Overview>>,
+    _: Operator,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    set_cut(&app, &overview, false)
 }
 
-fn set_cut(app: &App, is_cut: bool) -> Result<Response, ApiError> {
-    match app.cluster.as_ref().filter(|_| app.has_test_controls) {
+fn set_cut(app: &App, overview: &Overview, is_cut: bool) -> Result<Response, ApiError> {
+    match app.cluster.as_ref().filter(|_| overview.settings.has_test_controls) {
         Some(cluster) => {
             cluster.set_cut(is_cut);
             Ok(StatusCode::NO_CONTENT.into_response())

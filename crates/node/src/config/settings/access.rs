@@ -3,7 +3,8 @@
 use plimsoll_domain::id::TenantId;
 
 use crate::config::AnonRead;
-use crate::settings::{Setting, TOKENS};
+use crate::config::Setting;
+use crate::settings::TOKENS;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 
 use http::HeaderValue;
 
+use crate::config::Setting;
 use crate::http::cors::CorsOrigins;
-use crate::settings::Setting;
 use crate::settings::rules::path;
 
 pub(super) const SETTINGS: &[Setting] = &[

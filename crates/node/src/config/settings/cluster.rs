@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use plimsoll_domain::id::{ClusterName, Region};
 
+use crate::config::Setting;
 use crate::settings::rules::{host_and_port, number, path};
-use crate::settings::{SEED, SEEDS_MAX, Setting};
+use crate::settings::{SEED, SEEDS_MAX};
 
 pub(crate) const SETTINGS: &[Setting] = &[
     Setting {

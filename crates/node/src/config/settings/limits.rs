@@ -1,7 +1,8 @@
 //! Settings of the limits of clients and tenants.
 
+use crate::config::Setting;
+use crate::settings::MIB;
 use crate::settings::rules::{number, number_u32};
-use crate::settings::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::settings::Setting;
+use crate::config::Setting;
 use crate::settings::rules::number;
 
 pub(super) const SETTINGS: &[Setting] = &[

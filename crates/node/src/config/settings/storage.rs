@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use crate::config::Setting;
+use crate::settings::MIB;
 use crate::settings::rules::{number, path};
-use crate::settings::{MIB, Setting};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {

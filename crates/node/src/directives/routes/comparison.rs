@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, header};
 use plimsoll_domain::id::TenantId;
@@ -15,7 +16,7 @@ use similar::{ChangeTag, TextDiff};
 
 use super::directive::{DirectivePath, active};
 use super::revisions::named;
-use crate::directives::comparison_cache::CachedComparison;
+use crate::directives::comparison_cache::{CachedComparison, ComparisonCache};
 use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
@@ -64,6 +65,7 @@ parameters! {
 )]
 pub(super) async fn compare(
     app: App,
+    State(cache): State<Arc<ComparisonCache>>,
     reading: Reading,
     DirectivePath { id }: DirectivePath,
     TextsPath { texts }: TextsPath,
@@ -80,7 +82,7 @@ pub(super) async fn compare(
     let from = from.map_err(|error| reading.aged(error))?;
     let to = text(ledger, &reading.tenant, &id, to).map_err(|error| reading.aged(error))?;
     let key = (reading.tenant.clone(), [&from, &to].map(|(name, text)| (name.clone(), digest(text))));
-    let compared = app.requests.comparison_cache.get(&key, compute(&app, &reading, from, to)).await?;
+    let compared = cache.get(&key, compute(&app, &reading, from, to)).await?;
     if accepted(&headers).first().is_none_or(|range| range != "text/plain") {
         return Ok(reading.answer_ready(compared.json));
     }

@@ -1,6 +1,9 @@
 //! `POST /webhooks/gitea/{tenant}`: receives Gitea's webhooks.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
@@ -10,13 +13,14 @@ use super::pulls::PullRequestEvent;
 use super::statuses::StatusEvent;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
+use crate::forges::state::Forges;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
-use crate::http::app::App;
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_gitea_delivery))
 }
 
@@ -37,12 +41,12 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     security(())
 )]
 async fn post_gitea_delivery(
-    app: App,
+    State(forges): State<Arc<Forges>>,
     TenantPath { tenant }: TenantPath,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let webhook = Webhook::of(&app, &tenant, Forge::Gitea)?;
+    let webhook = Webhook::of(&forges, &tenant, Forge::Gitea)?;
     let body = webhook.read_hub_signed(&headers, body).await?;
     webhook.answer(receive(&webhook, &headers, &body).await)
 }

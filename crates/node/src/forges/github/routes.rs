@@ -1,6 +1,9 @@
 //! `POST /webhooks/github/{tenant}`: receives GitHub's webhooks.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use futures_util::future::{try_join, try_join_all};
 use http::{HeaderMap, StatusCode};
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
@@ -15,13 +18,14 @@ use super::deployments::DeploymentStatusEvent;
 use super::webhook_reports;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
+use crate::forges::state::Forges;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};
-use crate::http::app::App;
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_delivery))
 }
 
@@ -46,12 +50,12 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     security(())
 )]
 async fn post_delivery(
-    app: App,
+    State(forges): State<Arc<Forges>>,
     TenantPath { tenant }: TenantPath,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let webhook = Webhook::of(&app, &tenant, Forge::Github)?;
+    let webhook = Webhook::of(&forges, &tenant, Forge::Github)?;
     let body = webhook.read_hub_signed(&headers, body).await?;
     webhook.answer(receive(&webhook, &headers, &body).await)
 }

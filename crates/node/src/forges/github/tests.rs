@@ -70,9 +70,8 @@ fn spawn_pollers(
     options: &GithubOptions,
 ) -> Sources {
     let sources = Sources::default();
-    let client_of = |_: &_, account: &Account| {
-        Client::new(account.clone(), Dialer { connector: Arc::clone(way), https: None }, github.clock())
-    };
+    let client_of =
+        |_: &_, account: &Account| Client::new(account.clone(), Dialer::new(Arc::clone(way)), github.clock());
     for poller in pollers(&ledger.consensus, &github.clock(), repositories, options, &sources, client_of) {
         tokio::spawn(async move { poller.run().await });
     }

@@ -1,6 +1,9 @@
 //! `POST /webhooks/gitlab/{tenant}`: receives GitLab's webhooks.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
@@ -12,13 +15,14 @@ use super::pipelines::Pipeline;
 use super::proof::Proof;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
+use crate::forges::state::Forges;
 use crate::forges::webhook::{TenantPath, Webhook};
-use crate::http::app::App;
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
+use crate::http::mounted::Mounted;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> OpenApiRouter<Mounted<Forges>> {
     OpenApiRouter::new().routes(routes!(post_gitlab_delivery))
 }
 
@@ -41,12 +45,12 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     security(())
 )]
 async fn post_gitlab_delivery(
-    app: App,
+    State(forges): State<Arc<Forges>>,
     TenantPath { tenant }: TenantPath,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let webhook = Webhook::of(&app, &tenant, Forge::Gitlab)?;
+    let webhook = Webhook::of(&forges, &tenant, Forge::Gitlab)?;
     let proof = Proof::of(&headers)
         .ok_or_else(|| webhook.unsigned("the header X-Gitlab-Token or webhook-signature must be set"))?;
     let body = webhook.read(&headers, body, |secret, body| proof.holds(secret, body)).await?;

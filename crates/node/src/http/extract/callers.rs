@@ -5,16 +5,16 @@ use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 
 use crate::http::access::{Caller, Scope};
-use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::http::mounted::Mounted;
 
 /// A caller who may read projections, which can be open to clients without a token.
 pub(crate) struct ProjectionReader(pub(crate) Caller);
 
-impl FromRequestParts<App> for ProjectionReader {
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for ProjectionReader {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
         app.authorize_projections(&head.headers).map(Self)
     }
 }
@@ -22,10 +22,10 @@ impl FromRequestParts<App> for ProjectionReader {
 /// A caller who may read all data of this tenant.
 pub(crate) struct TenantReader(pub(crate) TenantId);
 
-impl FromRequestParts<App> for TenantReader {
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TenantReader {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
         Ok(Self(app.authorize(&head.headers, Scope::Read)?.tenant))
     }
 }
@@ -33,10 +33,10 @@ impl FromRequestParts<App> for TenantReader {
 /// A caller with the scope `admin`.
 pub(crate) struct Operator;
 
-impl FromRequestParts<App> for Operator {
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for Operator {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, app: &App) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
         app.authorize(&head.headers, Scope::Admin).map(|_| Self)
     }
 }

@@ -22,11 +22,11 @@ fn node() -> (Running, App) {
     let app = App::new(Inner { stopping, access, ..App::in_memory().0.into_inner() });
     let whole = async |Path(kib): Path<usize>| vec![0; kib << 10];
     let frames = |kib: usize| Body::from_stream(stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![0; kib << 10]))));
-    let routes = ROUTES.router.clone().route("/whole/{kib}", get(whole).put(whole));
+    let routes = Router::new().route("/whole/{kib}", get(whole).put(whole));
     let routes = routes.route("/download", get(async move || frames(256)));
     let routes = routes.route("/feed/{kib}", get(async move |Path(kib): Path<usize>| event_stream(frames(kib))));
     let (connect, handed) = Handed::new();
-    let api = api(routes, app.clone(), &CorsOrigins::None, 0);
+    let api = api_with(routes, &app, &CorsOrigins::None);
     let server = Server { api, app: app.clone(), date_header: DateHeader::Absent, grace: SECOND };
     let task = tokio::spawn(serve(Box::new(handed), server, 1_000));
     (Running { connect, held: Arc::default(), stop, task }, app)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, ConsensusOptions, ConsensusTasks};
+use plimsoll_cluster::consensus::{Alone, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
 use plimsoll_store::engine::memory::Memory;
@@ -23,7 +23,7 @@ struct Node {
     /// By how many seconds the clock is ahead.
     ahead: Arc<AtomicU64>,
     engine: Memory,
-    _tasks: (ConsensusTasks, JoinSet<()>),
+    _tasks: JoinSet<()>,
 }
 
 impl Node {
@@ -43,10 +43,11 @@ impl Node {
         let clock = NodeClock::start(wall_clock);
         tokio::spawn(clock.clone().follow_alone());
         let options = ConsensusOptions { node, disk, peers, clock, forms_alone: true, seed: 1 };
-        let (ledger, consensus) = Consensus::start(options).await.unwrap();
+        let ledger = Consensus::start(options).await.unwrap();
+        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(ledger.clone().run(task))));
         let options = PackageOptions { classes: "brief:10m".parse().unwrap(), files_kept: DAY, ..Default::default() };
         tasks.spawn(run(ledger.clone(), || None, GracePeriod::of(&options)));
-        Self { ledger, ahead, engine, _tasks: (consensus, tasks) }
+        Self { ledger, ahead, engine, _tasks: tasks }
     }
 
     async fn submit(&self, wanted: packages::Command) {

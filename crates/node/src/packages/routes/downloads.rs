@@ -4,8 +4,10 @@ mod archive;
 mod ranges;
 
 use std::io;
+use std::sync::Arc;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -22,13 +24,12 @@ use plimsoll_wire::problem::Kind;
 
 use self::ranges::{Part, part_of};
 use super::files::{FilePath, read_file};
-use super::incoming_bytes::blobs_of;
 use super::package::{IdOrDigest, read_package};
-use crate::http::app::App;
 use crate::http::documented_problems::{OfDownload, OfManifest};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, any_text, parameters};
 use crate::http::ledger::Reading;
+use crate::packages::state::Packages;
 
 static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
 
@@ -58,7 +59,7 @@ const PIECE_BYTES: usize = 64 << 10;
     ),
 )]
 pub(super) async fn download_file(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     reading: Reading,
     FilePath { id }: FilePath,
     _: NoQuery,
@@ -66,7 +67,7 @@ pub(super) async fn download_file(
 ) -> Result<Response, ApiError> {
     let file = read_file(&reading, id)?;
     let name = file.path.as_str().rsplit('/').next().unwrap_or_default();
-    sent(&app, &reading, &head, (&file.blob, name)).await
+    sent(&packages, &reading, &head, (&file.blob, name)).await
 }
 
 parameters! {
@@ -95,7 +96,7 @@ parameters! {
     ),
 )]
 pub(super) async fn download_blob(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     reading: Reading,
     BlobPath { content_address: address }: BlobPath,
     _: NoQuery,
@@ -113,11 +114,16 @@ pub(super) async fn download_blob(
         }
     };
     let blob = blob.ok_or_else(|| reading.not_found("blob"))?;
-    sent(&app, &reading, &head, (&blob, &blob.digest.to_string().replace(':', "-"))).await
+    sent(&packages, &reading, &head, (&blob, &blob.digest.to_string().replace(':', "-"))).await
 }
 
 /// The bytes, or the part of them that is asked for.
-async fn sent(app: &App, reading: &Reading, head: &Parts, (blob, name): (&Blob, &str)) -> Result<Response, ApiError> {
+async fn sent(
+    packages: &Packages,
+    reading: &Reading,
+    head: &Parts,
+    (blob, name): (&Blob, &str),
+) -> Result<Response, ApiError> {
     let tag = format!("\"{}\"", blob.digest);
     let mut response = Response::new(Body::empty());
     let headers = response.headers_mut();
@@ -153,7 +159,7 @@ async fn sent(app: &App, reading: &Reading, head: &Parts, (blob, name): (&Blob, 
     response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(to - from));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     if head.method != Method::HEAD {
-        let reader = blobs_of(app)?.read(&reading.tenant, blob, from, to).await?;
+        let reader = packages.blob_store()?.read(&reading.tenant, blob, from, to).await?;
         *response.body_mut() = Body::from_stream(read(reader));
     }
     Ok(response)
@@ -259,7 +265,7 @@ fn manifest(
     responses((status = 200, description = "The archive.", body = String, content_type = "application/x-tar"), OfManifest),
 )]
 pub(super) async fn get_archive(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     reading: Reading,
     path: IdOrDigest,
     _: NoQuery,
@@ -267,7 +273,7 @@ pub(super) async fn get_archive(
     let package = read_package(&reading, &path)?;
     closed(&reading, &package)?;
     let files = reading.ledger.ledger().all_files(&reading.tenant, package.id);
-    let archive = archive::stream(blobs_of(&app)?.clone(), reading.tenant, files);
+    let archive = archive::stream(packages.blob_store()?.clone(), reading.tenant, files);
     let disposition = format!("attachment; filename*=UTF-8''{}.tar", encoded(package.name.as_str()));
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("application/x-tar")),

@@ -1,8 +1,10 @@
 //! `/packages/{id}/files` and `/files/{id}`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
@@ -19,9 +21,8 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::form::{self, Form, in_time};
-use super::incoming_bytes::{blobs_of, check_quota, commit_blob, store};
+use super::incoming_bytes::{check_quota, commit_blob, store};
 use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
-use crate::http::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{
@@ -31,6 +32,7 @@ use crate::http::ledger::{Reading, Writing, not_found};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
+use crate::packages::state::Packages;
 
 /// More than a form has beside the bytes of its file.
 const FORM_BYTES_MAX: u64 = 32 << 10;
@@ -139,7 +141,7 @@ pub(crate) struct FileForm {
     responses((status = 201, description = "The file was added.", body = v1::PackageFile), OfPackageWrite),
 )]
 pub(super) async fn post_file(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
@@ -150,17 +152,17 @@ pub(super) async fn post_file(
         Some(boundary) => {
             // Check the package before the client sends a large body.
             known_package(&writing, id).await?;
-            let (file, kept_since, reserved) = uploaded(&app, (&writing, id), (&head, body), &boundary).await?;
+            let (file, kept_since, reserved) = uploaded(&packages, (&writing, id), (&head, body), &boundary).await?;
             (file, kept_since, Some(reserved))
         }
         None => {
             let post: v1::NewPackageFile = writing.receive_json(&head, body).await?;
             let until = Instant::now() + CHECKING_TIME_MAX;
-            let file = match known_bytes(&app, &writing, post.clone(), until).await {
+            let file = match known_bytes(&packages, &writing, post.clone(), until).await {
                 // Another node may have heard of them.
                 Err(error) if error.problem.known_kind() == Some(Kind::BytesNotHere) => {
                     writing.ledger.catch_up_with_latest().await?;
-                    known_bytes(&app, &writing, post, until).await?
+                    known_bytes(&packages, &writing, post, until).await?
                 }
                 known => known?,
             };
@@ -168,7 +170,7 @@ pub(super) async fn post_file(
         }
     };
     let add = |kept_since| Command::AddFile { package: id, file: file.clone(), kept_since };
-    let by = commit_blob(&app, &writing, (writing.id.clone(), &file.blob, kept_since), add).await?;
+    let by = commit_blob(&packages, &writing, (writing.id.clone(), &file.blob, kept_since), add).await?;
     reserved.into_iter().for_each(Reservation::end);
     let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
     Ok((StatusCode::CREATED, json(&shown(&file))).into_response())
@@ -199,7 +201,7 @@ fn boundary(headers: &HeaderMap) -> Option<String> {
 
 /// A file whose bytes the tenant has stored before.
 async fn known_bytes(
-    app: &App,
+    packages: &Packages,
     writing: &Writing,
     post: v1::NewPackageFile,
     until: Instant,
@@ -208,7 +210,7 @@ async fn known_bytes(
     let digest: Digest = post.content_address.parse().map_err(|rule| invalid("content_address", rule))?;
     match writing.ledger.ledger().blob(&writing.tenant, &digest)? {
         // Bytes that are lost, or damaged on all nodes, have to be sent again.
-        Some(blob) if blobs_of(app)?.has_intact(&writing.tenant, &blob, until).await => {
+        Some(blob) if packages.blob_store()?.has_intact(&writing.tenant, &blob, until).await => {
             Ok(NewFile { path, media_type, is_executable: post.executable, blob })
         }
         _ => Err(ApiError::new(Kind::BytesNotHere, "no file has bytes with this content_address: send them")),
@@ -225,13 +227,13 @@ pub(super) fn media_type(text: &str) -> Result<FileType, ApiError> {
 
 /// Reads a form, and keeps the bytes in it.
 async fn uploaded(
-    app: &App,
+    packages: &Packages,
     (writing, package): (&Writing, PackageId),
     (head, body): (&Parts, Body),
     boundary: &str,
 ) -> Result<(NewFile, Sequence, Reservation), ApiError> {
-    let blobs = blobs_of(app)?;
-    let _permit = app.requests.limits.uploads.acquire_for(&writing.tenant)?;
+    let blobs = packages.blob_store()?;
+    let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
     let announced = announced_bytes(&head.headers).unwrap_or_default();
     blobs.check_room(announced)?;
     let fields = ["relative_path", "media_type", "content_address", "executable"];
@@ -256,9 +258,10 @@ async fn uploaded(
                 let kind = kind.or_else(|| field.content_type().map(ToString::to_string));
                 let media_type = media_type(kind.as_deref().unwrap_or("application/octet-stream"))?;
                 check_path(writing, &writing.id, (package, &path)).await?;
-                let reserved = app.requests.file_quota.begin(&writing.tenant, digest);
+                let reserved = packages.file_quota.begin(&writing.tenant, digest);
                 let receiving = blobs.receive(&writing.tenant);
-                let (blob, reserved) = receive_file(app, (receiving, digest), (reserved, announced), field).await?;
+                let (blob, reserved) =
+                    receive_file(packages, (receiving, digest), (reserved, announced), field).await?;
                 let kept_since = blobs.replicate(&writing.tenant, &blob).await?;
                 if form.next_part().await?.is_some() {
                     return Err(invalid("file", "must be the last part of the form"));
@@ -271,14 +274,14 @@ async fn uploaded(
 
 /// Takes the bytes of a file. The quota is held against the length that the body announces; what comes beyond is counted as it comes.
 async fn receive_file(
-    app: &App,
+    packages: &Packages,
     (mut receiving, digest): (Receiving, Option<Digest>),
     (reserved, announced): (Reservation, u64),
     mut field: Field<'_>,
 ) -> Result<(Blob, Reservation), ApiError> {
     let mut ahead = announced.saturating_sub(FORM_BYTES_MAX);
     reserved.add(ahead);
-    check_quota(app, &reserved)?;
+    check_quota(packages, &reserved)?;
     let mut unchecked = 0;
     while let Some(piece) = in_time(field.chunk()).await? {
         let bytes = piece.len() as u64;
@@ -287,12 +290,12 @@ async fn receive_file(
         reserved.add(beyond);
         unchecked += beyond;
         if unchecked >= UNCHECKED_BYTES_MAX {
-            check_quota(app, &reserved)?;
+            check_quota(packages, &reserved)?;
             unchecked = 0;
         }
         receiving.write(piece).await.map_err(BlobError::from)?;
     }
-    check_quota(app, &reserved)?;
+    check_quota(packages, &reserved)?;
     let taken = store(reserved, receiving, digest.as_ref()).await;
     taken.map_err(|error| match error.kind() {
         std::io::ErrorKind::InvalidData => invalid("content_address", "is not that of the received bytes"),
@@ -321,7 +324,7 @@ async fn receive_file(
     ),
 )]
 pub(super) async fn post_files(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
@@ -329,7 +332,7 @@ pub(super) async fn post_files(
     body: Body,
 ) -> Result<Response, ApiError> {
     check_media_type(&headers, MediaType::Ndjson)?;
-    let _permit = app.requests.limits.batches.acquire_for(&writing.tenant)?;
+    let _permit = packages.app.requests.limits.batches.acquire_for(&writing.tenant)?;
     let lines = writing.receive(|room| read_up_to(BATCH_BYTES_MAX, room, &headers, body)).await?;
     // What another node has answered counts, too.
     writing.ledger.catch_up_with_latest().await?;
@@ -339,7 +342,7 @@ pub(super) async fn post_files(
     let given: Vec<(usize, Bytes)> = given.map(|(number, line)| (number, lines.slice_ref(line))).collect();
     // Each is begun only when it is its turn: one that is under way takes some kilobytes.
     let until = Instant::now() + CHECKING_TIME_MAX;
-    let adding = stream::iter(given).map(|(number, line)| add_line(&app, &writing, (id, number), (line, until)));
+    let adding = stream::iter(given).map(|(number, line)| add_line(&packages, &writing, (id, number), (line, until)));
     let answers: Vec<Vec<u8>> = adding.buffered(DECIDED_AT_ONCE).collect().await;
     let content_type = [(header::CONTENT_TYPE, HeaderValue::from_static(MediaType::Ndjson.text()))];
     Ok((content_type, Bytes::from(answers.concat())).into_response())
@@ -347,13 +350,13 @@ pub(super) async fn post_files(
 
 /// Adds the file of a line. Returns the line of the answer.
 async fn add_line(
-    app: &App,
+    packages: &Packages,
     writing: &Writing,
     (package, number): (PackageId, usize),
     (line, until): (Bytes, Instant),
 ) -> Vec<u8> {
     let add = async {
-        let file = known_bytes(app, writing, from_json(&line)?, until).await?;
+        let file = known_bytes(packages, writing, from_json(&line)?, until).await?;
         let command = Command::AddFile { package, file, kept_since: Sequence::default() };
         let by = writing.submit_as(line_name(writing, number), command).await?;
         match event_of(writing, by)? {

@@ -3,17 +3,17 @@
 use std::io;
 use std::time::Duration;
 
-use plimsoll_cluster::blobs::{BlobError, BlobStore, Receiving};
+use plimsoll_cluster::blobs::{BlobError, Receiving};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::packages::{Blob, Command};
 use plimsoll_domain::ledger::{CommandId, Digest, Refusal, Sequence};
 use plimsoll_wire::problem::Kind;
 use tokio::time::sleep;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::ledger::{Writing, ledger_of};
 use crate::packages::file_quota::Reservation;
+use crate::packages::state::Packages;
 
 /// How long a client may send nothing of its bytes.
 pub(super) const PIECE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -30,7 +30,7 @@ pub(super) fn slow_body() -> ApiError {
 /// Submits a command that refers to bytes stored as of `kept_since`. If bytes were dropped after that event, checks that these still exist,
 /// and retries.
 pub(super) async fn commit_blob(
-    app: &App,
+    packages: &Packages,
     writing: &Writing,
     (id, blob, mut kept_since): (CommandId, &Blob, Sequence),
     command: impl Fn(Sequence) -> Command,
@@ -42,15 +42,15 @@ pub(super) async fn commit_blob(
         }
         // A node that keeps them has not heard of it yet.
         sleep(KEEPING_PAUSE).await;
-        kept_since = blobs_of(app)?.replicate(&writing.tenant, blob).await?;
+        kept_since = packages.blob_store()?.replicate(&writing.tenant, blob).await?;
     }
     Err(Refusal::BytesDropped.into())
 }
 
 /// Refuses bytes for which the tenant has no room.
-pub(super) fn check_quota(app: &App, reserved: &Reservation) -> Result<(), ApiError> {
-    let bytes_max = app.packages.tenant_bytes_max;
-    if bytes_max == 0 || reserved.fits(ledger_of(app)?.ledger(), bytes_max)? {
+pub(super) fn check_quota(packages: &Packages, reserved: &Reservation) -> Result<(), ApiError> {
+    let bytes_max = packages.options.tenant_bytes_max;
+    if bytes_max == 0 || reserved.fits(ledger_of(&packages.app)?.ledger(), bytes_max)? {
         return Ok(());
     }
     let detail = format!("the tenant may store {bytes_max} bytes of files, and this one exceeds the quota");
@@ -78,11 +78,6 @@ pub(super) async fn store(
             Err(error)
         }
     }
-}
-
-/// Where this node keeps the bytes of files.
-pub(crate) fn blobs_of(app: &App) -> Result<&BlobStore, ApiError> {
-    app.blobs.as_ref().ok_or_else(|| ApiError::new(Kind::NotReady, "this node cannot store files: see its log"))
 }
 
 impl From<BlobError> for ApiError {

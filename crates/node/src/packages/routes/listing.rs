@@ -1,5 +1,8 @@
 //! `GET /packages`, and the producers that it can be filtered by.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
@@ -7,13 +10,13 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 
 use super::package::shown;
-use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Parameters, Query, Texts, any_text, parameters, time};
 use crate::http::ledger::Reading;
 use crate::http::page::{self, List, Paging};
 use crate::http::search_text::SearchText;
+use crate::packages::state::Packages;
 
 /// How many packages one page of a search reads: as many as the largest page has.
 const SEARCHED_MAX: usize = 1_000;
@@ -144,7 +147,11 @@ fn status_facet(status: &str) -> Result<Facet, &'static str> {
     path = "/producers",
     responses((status = 200, description = "The producers.", body = v1::NameList), OfLedgerRead),
 )]
-pub(super) async fn list_producers(app: App, reading: Reading, _: NoQuery) -> Result<Response, ApiError> {
-    let producers = app.indexes.packages.producers(&reading.ledger, &reading.tenant).await?;
+pub(super) async fn list_producers(
+    State(packages): State<Arc<Packages>>,
+    reading: Reading,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let producers = packages.index.producers(&reading.ledger, &reading.tenant).await?;
     Ok(reading.answer(&v1::NameList { items: producers.into_iter().map(String::from).collect() }))
 }

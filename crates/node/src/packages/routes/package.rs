@@ -1,6 +1,9 @@
 //! `/packages` and `/packages/{id}`.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -15,20 +18,20 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
 use crate::http::documented_problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, any_text, parameters, read_optional};
 use crate::http::ledger::{AdminWriting, Reading, Writing, not_found};
 use crate::http::response::json;
 use crate::packages::manifest::manifest_of;
+use crate::packages::state::Packages;
 
 /// How often a manifest is made anew because files came in meanwhile.
 const TRIES_MAX: usize = 8;
 
 /// Until when a package of a class is kept that is made now.
-fn expires_at(app: &App, class: &RetentionClass, now: UnixNanos) -> Result<Option<UnixNanos>, ApiError> {
-    let classes = &app.packages.classes;
+fn expires_at(packages: &Packages, class: &RetentionClass, now: UnixNanos) -> Result<Option<UnixNanos>, ApiError> {
+    let classes = &packages.options.classes;
     classes.expires_at(class, now).ok_or_else(|| {
         let known: Vec<&str> = classes.names().collect();
         invalid("retention_class", format!("must be one of: {}", known.join(", ")))
@@ -120,7 +123,7 @@ fn hidden(ledger: &Ledger, tenant: &TenantId, id: PackageId) -> Result<ApiError,
     responses((status = 201, description = "The package was created.", body = v1::Package), OfPackageWrite),
 )]
 pub(super) async fn post_package(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     mut writing: Writing,
     _: NoQuery,
     head: Parts,
@@ -128,7 +131,7 @@ pub(super) async fn post_package(
 ) -> Result<Response, ApiError> {
     let post: v1::PostPackage = writing.receive_json(&head, body).await?;
     let content = CreateDraft::from(post).into_content()?;
-    let expires_at = expires_at(&app, &content.retention_class, writing.ledger.kept_from())?;
+    let expires_at = expires_at(&packages, &content.retention_class, writing.ledger.kept_from())?;
     let create = || Command::Create { id: writing.ledger.draw_package_id(), content: content.clone(), expires_at };
     let by = writing.submit_drawn(create).await?;
     let packages::Event::Created(package) = event_of(&writing, by)? else { return Err(not_found("package")) };

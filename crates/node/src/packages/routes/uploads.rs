@@ -2,9 +2,11 @@
 
 pub(super) mod completing;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
 use http::request::Parts;
@@ -19,16 +21,16 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
-use super::incoming_bytes::{PIECE_TIME_MAX, blobs_of, check_quota, commit_blob, slow_body, store};
+use super::incoming_bytes::{PIECE_TIME_MAX, check_quota, commit_blob, slow_body, store};
 use super::package::event_of;
 use crate::http::access::Scope;
-use crate::http::app::App;
 use crate::http::documented_problems::{OfUpload, OfUploadRead};
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters, read_optional};
 use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
+use crate::packages::state::Packages;
 use crate::packages::upload_leases::UploadLease;
 
 const UPLOAD_LENGTH: HeaderName = HeaderName::from_static("upload-length");
@@ -74,8 +76,8 @@ parameters! {
 
 /// The latest state of an upload: another node may have received its last bytes. Without a quorum this fails, so that no client gets a
 /// stale offset.
-async fn present(app: &App, tenant: &TenantId, id: UploadId) -> Result<Upload, ApiError> {
-    let ledger = ledger_of(app)?;
+async fn present(packages: &Packages, tenant: &TenantId, id: UploadId) -> Result<Upload, ApiError> {
+    let ledger = ledger_of(&packages.app)?;
     match ledger.catch_up_with_latest().await {
         Ok(()) => ledger.ledger().upload(tenant, id)?.ok_or_else(|| not_found("upload")),
         Err(SubmitError::NoMajority | SubmitError::OutcomeUnknown) => Err(unreachable()),
@@ -153,19 +155,19 @@ pub(super) async fn post_upload(
     ),
 )]
 pub(super) async fn get_upload(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     TenantReader(tenant): TenantReader,
     UploadPath { id }: UploadPath,
     _: NoQuery,
     head: Parts,
 ) -> Result<Response, ApiError> {
     // Only a client that may write can be about to resume.
-    if head.method == Method::HEAD && app.access.authorize(&head.headers, Scope::Write).is_ok() {
-        app.requests.upload_leases.end(&tenant, id).await;
+    if head.method == Method::HEAD && packages.app.access.authorize(&head.headers, Scope::Write).is_ok() {
+        packages.upload_leases.end(&tenant, id).await;
     }
-    let upload = present(&app, &tenant, id).await?;
+    let upload = present(&packages, &tenant, id).await?;
     // One that was given up is gone, though what is left of it has yet to be removed.
-    if is_given_up(&upload, ledger_of(&app)?.now()) {
+    if is_given_up(&upload, ledger_of(&packages.app)?.now()) {
         return Err(not_found("upload"));
     }
     Ok(progress_response(StatusCode::OK, &upload))
@@ -229,7 +231,7 @@ impl ContentRange {
     ),
 )]
 pub(super) async fn patch_upload(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
@@ -237,9 +239,9 @@ pub(super) async fn patch_upload(
     body: Body,
 ) -> Result<Response, ApiError> {
     let range = ContentRange::of(&headers)?;
-    app.requests.upload_leases.end(&writing.tenant, id).await;
-    let mut lease = app.requests.upload_leases.acquire(&writing.tenant, id);
-    let upload = present(&app, &writing.tenant, id).await?;
+    packages.upload_leases.end(&writing.tenant, id).await;
+    let mut lease = packages.upload_leases.acquire(&writing.tenant, id);
+    let upload = present(&packages, &writing.tenant, id).await?;
     if !upload.is_open(writing.ledger.now()) {
         return Err(Refusal::UploadEnded.into());
     }
@@ -251,12 +253,12 @@ pub(super) async fn patch_upload(
     {
         return Err(invalid("content-range", format!("does not fit an upload of {length} bytes")));
     }
-    let _permit = app.requests.limits.uploads.acquire_for(&writing.tenant)?;
-    blobs_of(&app)?.check_room(range.to - range.from)?;
-    let reserved = app.requests.file_quota.begin(&writing.tenant, None);
+    let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
+    packages.blob_store()?.check_room(range.to - range.from)?;
+    let reserved = packages.file_quota.begin(&writing.tenant, None);
     reserved.add(range.to - range.from);
-    check_quota(&app, &reserved)?;
-    let mut incoming = Incoming { app: &app, writing: &writing, upload: id, range, reserved };
+    check_quota(&packages, &reserved)?;
+    let mut incoming = Incoming { packages: &packages, writing: &writing, upload: id, range, reserved };
     incoming.receive_parts(&mut lease, body).await?;
     let kept = writing.ledger.ledger().upload(&writing.tenant, id)?.ok_or_else(|| not_found("upload"))?;
     Ok(progress_response(StatusCode::OK, &kept))
@@ -264,7 +266,7 @@ pub(super) async fn patch_upload(
 
 /// The body of a request. `range.from` advances as parts are committed.
 struct Incoming<'a> {
-    app: &'a App,
+    packages: &'a Packages,
     writing: &'a Writing,
     upload: UploadId,
     range: ContentRange,
@@ -277,7 +279,7 @@ impl Incoming<'_> {
         let mut pieces = body.into_data_stream();
         let mut end = None;
         while end.is_none() {
-            let (mut part, mut size) = (blobs_of(self.app)?.receive(&self.writing.tenant), 0);
+            let (mut part, mut size) = (self.packages.blob_store()?.receive(&self.writing.tenant), 0);
             while end.is_none() && size < PART_BYTES {
                 let piece = tokio::select! {
                     biased;
@@ -314,14 +316,14 @@ impl Incoming<'_> {
     /// Replicates a part to a second node, and then commits it.
     async fn keep(&mut self, blob: Blob) -> Result<(), ApiError> {
         let (upload, offset, ledger) = (self.upload, self.range.from, self.writing.ledger.clone());
-        let kept_since = match blobs_of(self.app)?.replicate(&self.writing.tenant, &blob).await {
+        let kept_since = match self.packages.blob_store()?.replicate(&self.writing.tenant, &blob).await {
             // Equal bytes of something else were dropped at this moment.
             Err(BlobError::Gone) => return Err(Refusal::OtherOffset { present: offset }.into()),
             kept => kept?,
         };
         let expires_at = ledger.kept_from().after(WAITING_MAX);
         let add = |kept_since| Command::Upload(UploadCommand::AddPart { upload, offset, blob, expires_at, kept_since });
-        commit_blob(self.app, self.writing, (ledger.draw_command_id(), &blob, kept_since), add).await?;
+        commit_blob(self.packages, self.writing, (ledger.draw_command_id(), &blob, kept_since), add).await?;
         self.range.from += blob.size;
         Ok(())
     }
@@ -337,17 +339,17 @@ impl Incoming<'_> {
     responses((status = 204, description = "The upload has ended."), OfUpload),
 )]
 pub(super) async fn delete_upload(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
 ) -> Result<StatusCode, ApiError> {
-    app.requests.upload_leases.end(&writing.tenant, id).await;
+    packages.upload_leases.end(&writing.tenant, id).await;
     let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     writing.submit(Command::Upload(UploadCommand::End { upload: id, file: None, expires_at })).await?;
-    if let Some(joined) = app.requests.upload_joins.forget(&writing.tenant, id) {
+    if let Some(joined) = packages.upload_joins.forget(&writing.tenant, id) {
         // No file names them. They count until they are removed.
-        let reserved = app.requests.file_quota.begin(&writing.tenant, Some(joined.digest));
+        let reserved = packages.file_quota.begin(&writing.tenant, Some(joined.digest));
         reserved.add(joined.size);
         reserved.mark_stored();
     }

@@ -12,20 +12,23 @@ use plimsoll_store::error::WriteError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::projections::plane::ProjectionPlane;
 
 /// Counts the outcome of a write in the metrics, and converts its error.
-pub(super) fn count_outcome(app: &App, outcome: Result<Accepted, WriteError>) -> Result<Accepted, ApiError> {
+pub(super) fn count_outcome(
+    plane: &ProjectionPlane,
+    outcome: Result<Accepted, WriteError>,
+) -> Result<Accepted, ApiError> {
     let accepted =
-        outcome.map_err(|error| problem(app, error)).inspect_err(|error| app.metrics.refused(&error.problem))?;
-    app.metrics.accepted(&accepted);
+        outcome.map_err(|error| problem(plane, error)).inspect_err(|error| plane.writes.refused(&error.problem))?;
+    plane.writes.accepted(&accepted);
     Ok(accepted)
 }
 
 /// Names the members that have to be upgraded, if that is why a write was refused.
-fn problem(app: &App, error: WriteError) -> ApiError {
-    let cluster = app.cluster.as_ref().filter(|_| matches!(error, WriteError::UpgradeNeeded { .. }));
+fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
+    let cluster = plane.app.cluster.as_ref().filter(|_| matches!(error, WriteError::UpgradeNeeded { .. }));
     let mut error = ApiError::from(error);
     let earlier: Vec<String> =
         cluster.iter().flat_map(|cluster| cluster.earlier_releases()).map(|node| node.to_string()).collect();
@@ -44,8 +47,8 @@ pub(super) struct FeedAcks {
 
 impl FeedAcks {
     /// They can if enough members for `wanted` replicas follow the feed directly.
-    pub(super) fn now(app: &App, wanted: u32) -> Self {
-        let has_enough = app.cluster.as_ref().is_none_or(|cluster| wanted <= cluster.acknowledging_members());
+    pub(super) fn now(plane: &ProjectionPlane, wanted: u32) -> Self {
+        let has_enough = plane.app.cluster.as_ref().is_none_or(|cluster| wanted <= cluster.acknowledging_members());
         Self { wanted, has_enough }
     }
 
@@ -56,25 +59,25 @@ impl FeedAcks {
 }
 
 /// Says, before writing, that other members' disks are waited for.
-pub(super) fn awaiting(app: &App, wanted: u32) -> Option<Awaiting> {
-    app.cluster.as_ref().filter(|_| wanted > 1).map(|cluster| cluster.awaiting())
+pub(super) fn awaiting(plane: &ProjectionPlane, wanted: u32) -> Option<Awaiting> {
+    plane.app.cluster.as_ref().filter(|_| wanted > 1).map(|cluster| cluster.awaiting())
 }
 
 /// Waits until `wanted` members, this one among them, have everything that this node has stamped.
-pub(super) async fn replicated(app: &App, wanted: u32) -> Result<(), ApiError> {
-    let Some((cluster, patience)) = replicas(app, wanted)? else { return Ok(()) };
+pub(super) async fn replicated(plane: &ProjectionPlane, wanted: u32) -> Result<(), ApiError> {
+    let Some((cluster, patience)) = replicas(plane, wanted)? else { return Ok(()) };
     enough(cluster.replicated(wanted, patience).await, wanted, cluster)
 }
 
 /// Waits until `wanted` members, this one among them, have each of some transitions that are here, wherever they were stamped. There is an
 /// outcome for each.
 pub(super) async fn transitions_replicated(
-    app: &App,
+    plane: &ProjectionPlane,
     tenant: &TenantId,
     transitions: &[&TransitionId],
     wanted: u32,
 ) -> Vec<Result<(), ApiError>> {
-    match replicas(app, wanted) {
+    match replicas(plane, wanted) {
         Ok(Some((cluster, patience))) => {
             let keys: Vec<_> = transitions.iter().map(|id| FactKey::of_transition(tenant, id)).collect();
             match cluster.replicated_facts(&keys, wanted, patience).await {
@@ -88,13 +91,13 @@ pub(super) async fn transitions_replicated(
 }
 
 /// The cluster to wait for, and the timeout; `None` if this node alone is enough.
-fn replicas(app: &App, wanted: u32) -> Result<Option<(&Cluster, Duration)>, ApiError> {
-    match &app.cluster {
+fn replicas(plane: &ProjectionPlane, wanted: u32) -> Result<Option<(&Cluster, Duration)>, ApiError> {
+    match &plane.app.cluster {
         _ if wanted <= 1 => Ok(None),
         None => Err(under_replicated(1, wanted, 1)),
         // The cluster is too small, so waiting is useless.
         Some(cluster) if cluster.size() < wanted => Ok(Some((cluster, Duration::ZERO))),
-        Some(cluster) => Ok(Some((cluster, app.ack_timeout))),
+        Some(cluster) => Ok(Some((cluster, plane.settings.ack_timeout))),
     }
 }
 

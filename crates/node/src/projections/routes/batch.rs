@@ -14,10 +14,11 @@ mod lines;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
@@ -30,13 +31,14 @@ use tokio::time::{Instant, sleep_until};
 
 use self::group::{Answers, GroupSender, Sent, problem_line};
 use self::lines::Lines;
-use crate::http::app::{App, stopped};
+use crate::http::app::stopped;
 use crate::http::body_memory::BodyReservation;
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfBatch;
 use crate::http::error::ApiError;
 use crate::http::extract::{MediaType, NoQuery, acknowledgements, check_media_type, keeps_order, unreadable};
 use crate::http::read_ahead::read_ahead;
+use crate::projections::plane::ProjectionPlane;
 
 /// A line as it was read.
 type Line = Result<Submission, ApiError>;
@@ -72,25 +74,28 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
         OfBatch,
     ),
 )]
-pub(super) async fn post_batch(app: App, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = read_ahead(&app, request).await.into_parts();
-    let (tenant, author) = app.authorize_write(&head.headers)?;
+pub(super) async fn post_batch(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (head, body) = read_ahead(&plane.app, request).await.into_parts();
+    let (tenant, author) = plane.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let series = if keeps_order(&head.headers)? { Series::in_order() } else { Series::default() };
     refuse_conditions(&head.headers)?;
     check_media_type(&head.headers, MediaType::Ndjson)?;
-    let mut room = app.requests.body_memory.of_tenant(&tenant);
+    let mut room = plane.app.requests.body_memory.of_tenant(&tenant);
     room.grow_to(lines::BYTES_MAX)?;
     let mut batch = Batch {
         lines: Lines::new(body),
         intake: Intake::Open,
         sending: None,
         in_flight: VecDeque::new(),
-        stopping: app.stopping.clone(),
-        _permit: app.requests.limits.batches.acquire_for(&tenant)?,
+        stopping: plane.app.stopping.clone(),
+        _permit: plane.app.requests.limits.batches.acquire_for(&tenant)?,
         _room: room,
-        sender: GroupSender::new(app, (tenant, author), acknowledgements, series),
+        sender: GroupSender::new(plane, (tenant, author), acknowledgements, series),
     };
     // A body that does not begin to arrive has an answer of its own, with a status of its own.
     batch.await_lines().await?;

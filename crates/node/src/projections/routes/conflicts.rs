@@ -1,7 +1,9 @@
 //! `GET /projections/{artifact_id}/conflicts` and `GET /conflicts`.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{DecidedRef, Decider, FactKey, Resolution, Transition};
@@ -19,7 +21,8 @@ use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, parameters, time};
 use crate::http::page::Limit;
 use crate::http::response::cacheable_json;
-use crate::projections::artifact_index::LIST_WAIT_MAX;
+use crate::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
+use crate::projections::plane::ProjectionPlane;
 
 /// How many reused transition ids of all tenants are read for a list.
 const REUSES_READ_MAX: usize = 1_000;
@@ -71,25 +74,26 @@ parameters! {
 )]
 pub(super) async fn list_conflicts(
     app: App,
+    State(plane): State<Arc<ProjectionPlane>>,
     ProjectionReader(caller): ProjectionReader,
     Query(Recent { since, limit }): Query<Recent>,
 ) -> Result<Response, ApiError> {
     // After a start the index takes a while, and that wait needs no turn.
-    app.indexes.artifacts.read(&app.projections, &caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
-    let read = || recent_conflicts(&app, &caller, since, Limit::or_default(limit));
+    plane.index.read(&app.projections, &caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
+    let read = || recent_conflicts(&app, &plane.index, &caller, since, Limit::or_default(limit));
     let items = app.requests.turns.projections.run(&caller, read).await??;
     Ok(cacheable_json(&ConflictList { items }))
 }
 
 async fn recent_conflicts(
     app: &App,
+    index: &ArtifactIndex,
     caller: &Caller,
     since: Option<UnixNanos>,
     limit: usize,
 ) -> Result<Vec<ArtifactConflicts>, ApiError> {
     let tenant = &caller.tenant;
-    let of_refs =
-        app.indexes.artifacts.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
+    let of_refs = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
     let mut candidates = of_refs.await?;
     candidates.extend(app.projections.artifacts_with_reuses(tenant, REUSES_READ_MAX)?);
     candidates.retain(|stamp, _| Some(stamp.time) >= since);

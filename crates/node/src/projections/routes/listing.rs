@@ -1,5 +1,8 @@
 //! `GET /projections`, and the statuses that it can be filtered by.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::{ArtifactId, Status};
@@ -17,6 +20,7 @@ use crate::http::page::{self, List, Paging};
 use crate::http::response::cacheable_json;
 use crate::http::search_text::SearchText;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
+use crate::projections::plane::ProjectionPlane;
 
 parameters! {
     pub(super) struct Filters in Query {
@@ -87,11 +91,11 @@ async fn list(app: &App, caller: &Caller, selection: Selection) -> Result<Respon
     responses((status = 200, description = "The statuses.", body = NameList), OfListing),
 )]
 pub(super) async fn list_statuses(
-    app: App,
+    State(plane): State<Arc<ProjectionPlane>>,
     ProjectionReader(Caller { tenant, .. }): ProjectionReader,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let statuses = app.indexes.artifacts.read(&app.projections, &tenant, LIST_WAIT_MAX, |index| {
+    let statuses = plane.index.read(&plane.app.projections, &tenant, LIST_WAIT_MAX, |index| {
         index.statuses().iter().map(ToString::to_string).collect()
     });
     Ok(cacheable_json(&NameList { items: statuses.await? }))

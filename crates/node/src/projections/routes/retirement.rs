@@ -1,5 +1,8 @@
 //! `DELETE /projections/{artifact_id}` and `GET /retirements`.
 
+use std::sync::Arc;
+
+use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
@@ -18,6 +21,7 @@ use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, TenantReader, expectation, parameters, path, time};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::cacheable_json;
+use crate::projections::plane::ProjectionPlane;
 
 /// Retire an artifact
 ///
@@ -34,17 +38,20 @@ use crate::http::response::cacheable_json;
     ),
     responses((status = 204, description = "The artifact is retired, and the tombstone is on the disk of this node."), OfRetirement),
 )]
-pub(super) async fn delete_projection(app: App, head: Parts) -> Result<StatusCode, ApiError> {
-    let read = read(&app, &head).inspect_err(|error| app.metrics.refused(&error.problem))?;
+pub(super) async fn delete_projection(
+    State(plane): State<Arc<ProjectionPlane>>,
+    head: Parts,
+) -> Result<StatusCode, ApiError> {
+    let read = read(&plane, &head).inspect_err(|error| plane.writes.refused(&error.problem))?;
     let ((tenant, author), artifact, expectation) = read;
-    app.clock_checked().await;
-    let outcome = app.projections.retire(&tenant, artifact, expectation, app.storable(&author)).await;
-    accepted_write::count_outcome(&app, outcome)?;
+    plane.clock_checked().await;
+    let outcome = plane.app.projections.retire(&tenant, artifact, expectation, plane.storable(&author)).await;
+    accepted_write::count_outcome(&plane, outcome)?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn read(app: &App, head: &Parts) -> Result<((TenantId, Author), ArtifactId, Expectation), ApiError> {
-    let writer = app.authorize_write(&head.headers)?;
+fn read(plane: &ProjectionPlane, head: &Parts) -> Result<((TenantId, Author), ArtifactId, Expectation), ApiError> {
+    let writer = plane.authorize_write(&head.headers)?;
     let ArtifactPath { artifact_id } = path(head)?;
     NoQuery::of(&head.uri)?;
     Ok((writer, artifact_id, expectation(&head.headers)?))

@@ -15,8 +15,8 @@ use plimsoll_store::projection::{Outcome, Post};
 use plimsoll_wire::peer::v1::REFS_MAX;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::projections::plane::ProjectionPlane;
 
 /// When a member that was silent may answer again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -26,21 +26,21 @@ const NO_PEER_PORT_RETRY: Duration = Duration::from_secs(30);
 
 /// Submits a transition. If it resolves a ref that is unknown here, the members are asked for all of its refs at once. A ref that is still
 /// unknown is then asked for alone: only that answer proves that no member knows it.
-pub(super) async fn submit(app: &App, tenant: &TenantId, post: Post) -> Result<Outcome, ApiError> {
-    app.clock_checked().await;
-    if !may_need_members(app, &post.submission.transition) {
-        return Ok(app.projections.submit(tenant, post).await);
+pub(super) async fn submit(plane: &ProjectionPlane, tenant: &TenantId, post: Post) -> Result<Outcome, ApiError> {
+    plane.clock_checked().await;
+    if !may_need_members(plane, &post.submission.transition) {
+        return Ok(plane.app.projections.submit(tenant, post).await);
     }
     let transition = &post.submission.transition;
     let mut last = None;
     loop {
-        let outcome = app.projections.submit(tenant, post.clone()).await;
+        let outcome = plane.app.projections.submit(tenant, post.clone()).await;
         let Some(unknown) = unknown_ref(&outcome) else { return Ok(outcome) };
         let keys = match next(unknown, transition, last.as_ref()) {
             Next::Decide(asked) => return check_unknown_everywhere(asked).map(|()| outcome),
             Next::Ask(keys) => keys,
         };
-        let asked = ask(app, tenant, transition, keys.clone()).await?;
+        let asked = ask(plane, tenant, transition, keys.clone()).await?;
         last = Some((keys, asked));
     }
 }
@@ -70,9 +70,11 @@ fn resolved_with(key: &RefKey, transition: &Transition) -> Vec<RefKey> {
 }
 
 /// Whether the transition resolves a ref, and other members could know it.
-pub(super) fn may_need_members(app: &App, transition: &Transition) -> bool {
+pub(super) fn may_need_members(plane: &ProjectionPlane, transition: &Transition) -> bool {
     let resolves = || transition.refs().iter().any(|produced| produced.resolution.is_some());
-    (app.lacks_peer_port || app.cluster.is_some()) && resolves() && !planted::has(Bug::ConflictWithoutAsking)
+    (plane.app.lacks_peer_port || plane.app.cluster.is_some())
+        && resolves()
+        && !planted::has(Bug::ConflictWithoutAsking)
 }
 
 /// The ref for which a transition was refused, because it is not known here.
@@ -90,27 +92,32 @@ pub(super) const fn unknown_ref(outcome: &Outcome) -> Option<&RefKey> {
 /// # Errors
 /// What the line is answered with, if not with the refusal.
 pub(super) async fn ask_about_line(
-    app: &App,
+    plane: &ProjectionPlane,
     tenant: &TenantId,
     transition: &Transition,
     key: &RefKey,
 ) -> Result<(), ApiError> {
-    let asked = ask(app, tenant, transition, vec![key.clone()]).await?;
+    let asked = ask(plane, tenant, transition, vec![key.clone()]).await?;
     let all = resolved_with(key, transition);
     if asked.is_known && all.len() > 1 {
         // It is to be sent once more, and not once for each ref.
-        ask(app, tenant, transition, all).await?;
+        ask(plane, tenant, transition, all).await?;
     }
     check_unknown_everywhere(&asked)
 }
 
-async fn ask(app: &App, tenant: &TenantId, transition: &Transition, keys: Vec<RefKey>) -> Result<Asked, ApiError> {
-    let Some(cluster) = &app.cluster else {
+async fn ask(
+    plane: &ProjectionPlane,
+    tenant: &TenantId,
+    transition: &Transition,
+    keys: Vec<RefKey>,
+) -> Result<Asked, ApiError> {
+    let Some(cluster) = &plane.app.cluster else {
         let detail = "this node does not know the ref, and cannot ask the other members: it was started without \
                      peer_listen";
         return Err(ApiError::new(Kind::UnverifiableRef, detail).retry_after(NO_PEER_PORT_RETRY));
     };
-    let _permit = app.requests.limits.questions.acquire_for(tenant)?;
+    let _permit = plane.app.requests.limits.questions.acquire_for(tenant)?;
     Ok(cluster.ask_refs(tenant, &transition.artifact, keys).await?)
 }
 

@@ -29,17 +29,11 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tower::ServiceExt;
 
-use crate::environments::settings::ConfiguredEnvironments;
-use crate::forges::github::GithubOptions;
-use crate::forges::options::WebhookSecrets;
 use crate::http::access::{Access, BearerToken};
 use crate::http::app::{App, Inner, RequestState};
 use crate::http::cors::CorsOrigins;
 use crate::http::rate_limits::{Rate, RateLimits};
 use crate::metrics::Metrics;
-use crate::packages::PackageOptions;
-use crate::reports::backlog::Backlog;
-use crate::reports::sources::Sources;
 
 const ALL: &str = "Bearer all-of-it";
 const READ: &str = "Bearer read-only";
@@ -82,38 +76,28 @@ impl Node {
         let tokens: Vec<BearerToken> = tokens.iter().map(|text| text.parse().unwrap()).collect();
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
-            configured_environments: ConfiguredEnvironments::default(),
-            backlog: Backlog::open(&projections).unwrap(),
-            sources: Sources::default(),
-            queues: crate::validation::queues::Queues::default(),
-            repositories: crate::repositories::all::Repositories::default(),
-            indexes: crate::whereabouts::lookup::Indexes::default(),
             requests: RequestState::default(),
             ledger: None,
-            blobs: None,
             clock: NodeClock::start(Arc::clone(&options.wall_clock)),
             cluster: None,
             lacks_peer_port: false,
-            had_earlier_release: false,
             region: Region::parse("eu").unwrap(),
-            draining: Arc::default(),
+            draining: false.into(),
             log_lines_lost: Arc::new(|| 0),
-            ack_timeout: Duration::from_secs(1),
-            has_test_controls: false,
             is_drill: false,
             projections,
             access: Access::new(tokens, None),
             rate_limits: RateLimits::new(rate),
-            github: GithubOptions::default(),
-            forge_secrets: WebhookSecrets::default(),
-            packages: PackageOptions::default(),
-            metrics: Metrics::new(identity.node, []),
+            health: Arc::default(),
+            runs_only_projections: false,
+            metrics: Metrics::new([]),
             stopping,
             free_bytes,
             reserve_bytes: 1,
         });
-        let routes = crate::routes::ROUTES.router.clone();
-        let router = crate::routes::with_console(routes, app.clone(), &CorsOrigins::None);
+        let products = Arc::new(crate::products::Products::idle(&app));
+        let routes = crate::routes::ROUTES.mount(&app, &products);
+        let router = crate::routes::with_console(routes, &app, &products, &CorsOrigins::None);
         (Self { app, router, stop }, writer)
     }
 

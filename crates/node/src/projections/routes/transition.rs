@@ -1,6 +1,8 @@
 //! `POST /projections/transitions`.
 
-use axum::extract::Request;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -8,11 +10,11 @@ use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
 use super::{accepted_write, submitting};
-use crate::http::app::App;
 use crate::http::documented_problems::OfTransition;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};
 use crate::http::response::{entity_tag, json};
+use crate::projections::plane::ProjectionPlane;
 
 /// Post a transition
 ///
@@ -46,19 +48,22 @@ use crate::http::response::{entity_tag, json};
         OfTransition,
     ),
 )]
-pub(super) async fn post_transition(app: App, request: Request) -> Result<Response, ApiError> {
-    let read = read(&app, request).await.inspect_err(|error| app.metrics.refused(&error.problem))?;
+pub(super) async fn post_transition(
+    State(plane): State<Arc<ProjectionPlane>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let read = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let Intent { tenant, acknowledgements, post } = read;
     let artifact = post.submission.transition.artifact.clone();
     let transition = post.submission.transition.id.clone();
-    let _awaiting = accepted_write::awaiting(&app, acknowledgements);
+    let _awaiting = accepted_write::awaiting(&plane, acknowledgements);
     let outcome =
-        submitting::submit(&app, &tenant, post).await.inspect_err(|error| app.metrics.refused(&error.problem))?;
-    let accepted = accepted_write::count_outcome(&app, outcome)?;
-    if accepted_write::FeedAcks::now(&app, acknowledgements).of(&accepted) {
-        accepted_write::replicated(&app, acknowledgements).await?;
+        submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
+    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    if accepted_write::FeedAcks::now(&plane, acknowledgements).of(&accepted) {
+        accepted_write::replicated(&plane, acknowledgements).await?;
     } else {
-        let waited = accepted_write::transitions_replicated(&app, &tenant, &[&transition], acknowledgements).await;
+        let waited = accepted_write::transitions_replicated(&plane, &tenant, &[&transition], acknowledgements).await;
         waited.into_iter().collect::<Result<(), _>>()?;
     }
     let body = accepted_write::body(&artifact, &transition, &accepted);
@@ -74,13 +79,13 @@ struct Intent {
     post: Post,
 }
 
-async fn read(app: &App, request: Request) -> Result<Intent, ApiError> {
+async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = app.authorize_write(&head.headers)?;
+    let (tenant, author) = plane.authorize_write(&head.headers)?;
     NoQuery::of(&head.uri)?;
     let acknowledgements = acknowledgements(&head.headers)?;
     let expectation = expectation(&head.headers)?;
-    let text = read_whole(app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
+    let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation, author: app.storable(&author) } })
+    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation, author: plane.storable(&author) } })
 }

@@ -1,6 +1,9 @@
 //! Lists, reads, pauses and ingests queues.
 
+use std::sync::Arc;
+
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use http::request::Parts;
@@ -8,7 +11,6 @@ use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
 use super::{ForProject, QueuePath};
-use crate::http::app::App;
 use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, read_optional};
@@ -18,6 +20,7 @@ use crate::http::response::json;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
+use crate::validation::state::Validation;
 use crate::validation::views;
 
 /// List the queues
@@ -28,13 +31,13 @@ use crate::validation::views;
     responses((status = 200, description = "A page of the list.", body = v1::ValidationQueuePage), OfTaggedRead),
 )]
 pub(super) async fn list_queues(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
     let limit = paging.limit();
     let after = paging.after(List::Queues, |name| QueueName::parse(name).ok())?;
-    let queues: Vec<_> = app
+    let queues: Vec<_> = validation
         .queues
         .of(&reading.tenant)
         .filter(|queue| after.as_ref().is_none_or(|after| queue.settings.name > *after))
@@ -57,12 +60,12 @@ pub(super) async fn list_queues(
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfTaggedRead),
 )]
 pub(super) async fn get_queue(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
     path: QueuePath,
     Query(ForProject { project }): Query<ForProject>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&app, &reading.tenant)?;
+    let queue = path.find(&validation, &reading.tenant)?;
     reading.tagged(&queue.read_verdicts(project.as_ref(), views::queue).await?)
 }
 
@@ -81,14 +84,14 @@ pub(super) async fn get_queue(
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfQueueWrite),
 )]
 pub(super) async fn put_queue(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     AdminWriting(mut writing): AdminWriting,
     path: QueuePath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&app, &writing.tenant)?;
+    let queue = path.find(&validation, &writing.tenant)?;
     let put: v1::PutQueue = writing.receive_json(&head, body).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
@@ -110,14 +113,14 @@ pub(super) async fn put_queue(
     responses((status = 200, description = "The request of the head.", body = v1::Ingested), OfIngest),
 )]
 pub(super) async fn post_ingest(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&app, &writing.tenant)?;
+    let queue = path.find(&validation, &writing.tenant)?;
     let v1::PostIngest { force_full } = writing.receive(|room| read_optional(room, &headers, body)).await?;
     let request = match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await
     {

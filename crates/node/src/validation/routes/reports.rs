@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
@@ -13,7 +14,6 @@ use plimsoll_wire::problem::Kind;
 
 use super::QueuePath;
 use super::commits::find_commit;
-use crate::http::app::App;
 use crate::http::documented_problems::OfVerdict;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
@@ -24,6 +24,7 @@ use crate::validation::error::QueueError;
 use crate::validation::ingest::refresh;
 use crate::validation::queue_handle::QueueHandle;
 use crate::validation::results::{self, Origin, RESULTS_BODY_BYTES_MAX};
+use crate::validation::state::Validation;
 use crate::validation::views;
 
 /// Report the verdict of your own CI
@@ -42,14 +43,14 @@ use crate::validation::views;
     responses((status = 200, description = "The state of the commit afterwards.", body = v1::ValidationWhy), OfVerdict),
 )]
 pub(super) async fn post_report(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&app, &writing.tenant)?;
+    let queue = path.find(&validation, &writing.tenant)?;
     let report: v1::VerdictReport = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
     if !queue.settings.is_external {
         let detail = format!(
@@ -62,7 +63,7 @@ pub(super) async fn post_report(
     let colour = Colour::parse(&report.colour).ok_or_else(|| invalid("colour", "must be green or red"))?;
     let link = report.link.as_deref().map(link).transpose()?;
     writing.ledger.catch_up_with_latest().await?;
-    let commit = commit_on_line(&app, queue, &report.commit).await?;
+    let commit = commit_on_line(&validation, queue, &report.commit).await?;
     // It arrives after all results that are known, also if the clocks differ.
     let known = queue.read(|state| state.checks(&commit)).await?.unwrap_or_default().results;
     let arrival =
@@ -102,12 +103,12 @@ fn link(text: &str) -> Result<Label, ApiError> {
 }
 
 /// A build can be faster than the poller, so the branch is read if the commit is not known.
-async fn commit_on_line(app: &App, queue: &Arc<QueueHandle>, text: &str) -> Result<CommitId, ApiError> {
-    if let Some(commit) = known_on_line(app, queue, text).await? {
+async fn commit_on_line(validation: &Validation, queue: &Arc<QueueHandle>, text: &str) -> Result<CommitId, ApiError> {
+    if let Some(commit) = known_on_line(validation, queue, text).await? {
         return Ok(commit);
     }
     refresh(queue).await?;
-    known_on_line(app, queue, text).await?.ok_or_else(|| {
+    known_on_line(validation, queue, text).await?.ok_or_else(|| {
         let detail = format!(
             "the commit is not on the first-parent line of {}: report only builds of that branch, not of pull requests",
             queue.settings.branch
@@ -116,7 +117,7 @@ async fn commit_on_line(app: &App, queue: &Arc<QueueHandle>, text: &str) -> Resu
     })
 }
 
-async fn known_on_line(app: &App, queue: &QueueHandle, text: &str) -> Result<Option<CommitId>, ApiError> {
-    let Some(commit) = find_commit(app, queue, "commit", text).await? else { return Ok(None) };
+async fn known_on_line(validation: &Validation, queue: &QueueHandle, text: &str) -> Result<Option<CommitId>, ApiError> {
+    let Some(commit) = find_commit(validation, queue, "commit", text).await? else { return Ok(None) };
     Ok(queue.read(|state| state.position(&commit)).await?.map(|_| commit))
 }

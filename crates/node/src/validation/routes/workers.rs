@@ -1,8 +1,10 @@
 //! The routes of workers: take, renew, finish, and the results for projects.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{StatusCode, Uri};
@@ -12,13 +14,13 @@ use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
 use super::{AttemptPath, QueuePath};
-use crate::http::app::App;
 use crate::http::documented_problems::OfWorker;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Wait, preferred_wait};
 use crate::http::ledger::Writing;
 use crate::http::response::json;
 use crate::validation::results::RESULTS_BODY_BYTES_MAX;
+use crate::validation::state::Validation;
 use crate::validation::views;
 use crate::validation::worker_protocol::{Renewal, Worker};
 
@@ -43,7 +45,7 @@ const BODY_BYTES_MAX: usize = 8 << 20;
     ),
 )]
 pub(super) async fn take_attempt(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
@@ -52,8 +54,8 @@ pub(super) async fn take_attempt(
 ) -> Result<Response, ApiError> {
     let take: v1::TakeAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
     // An idle worker counts as a request that waits, not as a write.
-    writing.permit = Some(app.requests.limits.waits.acquire_for(&writing.tenant)?);
-    let worker = worker(&app, &writing, &path, &take.lease)?;
+    writing.permit = Some(validation.app.requests.limits.waits.acquire_for(&writing.tenant)?);
+    let worker = worker(&validation, &writing, &path, &take.lease)?;
     let name = Label::new(&take.worker);
     if !(1..=255).contains(&name.as_str().len()) {
         return Err(invalid("worker", "must be a name of 1 to 255 bytes"));
@@ -86,7 +88,7 @@ pub(super) async fn take_attempt(
     responses((status = 204, description = "The lease is renewed."), OfWorker),
 )]
 pub(super) async fn renew_lease(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     attempt: AttemptPath,
@@ -95,7 +97,7 @@ pub(super) async fn renew_lease(
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     let renew: v1::RenewLease = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
-    let worker = worker(&app, &writing, &path, &renew.lease)?;
+    let worker = worker(&validation, &writing, &path, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
         Renewal { has_started: !renew.preparing, run, output: &renew.output, output_offset: renew.output_offset };
@@ -114,7 +116,7 @@ pub(super) async fn renew_lease(
     responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),
 )]
 pub(super) async fn finish_attempt(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     attempt: AttemptPath,
@@ -123,7 +125,7 @@ pub(super) async fn finish_attempt(
     body: Body,
 ) -> Result<Response, ApiError> {
     let finish: v1::FinishAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
-    let worker = worker(&app, &writing, &path, &finish.lease)?;
+    let worker = worker(&validation, &writing, &path, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
             "outcome",
@@ -145,7 +147,7 @@ pub(super) async fn finish_attempt(
     responses((status = 200, description = "What was recorded.", body = v1::ResultsSummary), OfWorker),
 )]
 pub(super) async fn post_results(
-    app: App,
+    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
     path: QueuePath,
     attempt: AttemptPath,
@@ -154,18 +156,23 @@ pub(super) async fn post_results(
     body: Body,
 ) -> Result<Response, ApiError> {
     let report: v1::AttemptResults = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
-    let worker = worker(&app, &writing, &path, &report.lease)?;
+    let worker = worker(&validation, &writing, &path, &report.lease)?;
     Ok(json(&views::results(&worker.record_results(attempt.named(), &report.results).await?)))
 }
 
-fn worker<'a>(app: &'a App, writing: &'a Writing, path: &QueuePath, secret: &str) -> Result<Worker<'a>, ApiError> {
-    let queue = path.find(app, &writing.tenant)?;
+fn worker<'a>(
+    validation: &'a Validation,
+    writing: &'a Writing,
+    path: &QueuePath,
+    secret: &str,
+) -> Result<Worker<'a>, ApiError> {
+    let queue = path.find(validation, &writing.tenant)?;
     if queue.runner.is_some() || queue.settings.is_external {
         let detail =
             format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, queue.runner_name());
         return Err(ApiError::new(Kind::OtherRunner, detail));
     }
-    if app.is_drill {
+    if validation.app.is_drill {
         return Err(ApiError::new(Kind::OtherRunner, "this node was restored for a drill, and takes no workers"));
     }
     if !(16..=128).contains(&secret.len()) {

@@ -1,6 +1,7 @@
 //! Hands each call to its service, limits its size and time, and counts it.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::{Request, Response};
@@ -16,7 +17,7 @@ use tower::util::BoxCloneSyncService;
 use super::proto::DESCRIPTORS;
 use super::proto::stovepipe_server::StovepipeServer;
 use super::service::StovepipeService;
-use crate::http::app::App;
+use crate::validation::state::Validation;
 
 /// A request has little more than the name of a queue and a URI. It is read before its token is checked.
 pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 10;
@@ -29,20 +30,20 @@ type Service = BoxCloneSyncService<Request<Incoming>, Response<Body>, Infallible
 /// The services. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Router {
-    app: App,
+    validation: Arc<Validation>,
     stovepipe: Service,
     reflection_v1: Service,
     reflection_v1alpha: Service,
 }
 
 impl Router {
-    pub(super) fn new(app: App, clock: WallClock) -> Self {
-        let stovepipe = StovepipeServer::new(StovepipeService { app: app.clone(), clock });
+    pub(super) fn new(validation: Arc<Validation>, clock: WallClock) -> Self {
+        let stovepipe = StovepipeServer::new(StovepipeService { validation: validation.clone(), clock });
         let reflection = || Builder::configure().register_encoded_file_descriptor_set(DESCRIPTORS);
         let v1 = reflection().build_v1().expect("the build has compiled the descriptors");
         let v1alpha = reflection().build_v1alpha().expect("the build has compiled the descriptors");
         Self {
-            app,
+            validation,
             stovepipe: Service::new(stovepipe.max_decoding_message_size(MESSAGE_BYTES_MAX)),
             reflection_v1: Service::new(v1.max_decoding_message_size(MESSAGE_BYTES_MAX)),
             reflection_v1alpha: Service::new(v1alpha.max_decoding_message_size(MESSAGE_BYTES_MAX)),
@@ -65,7 +66,7 @@ impl Router {
         };
         // A unary call that fails has its status in the headers. One that succeeds has it in the trailers.
         let code = response.headers().get("grpc-status").map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
-        self.app.metrics.grpc.count(code);
+        self.validation.grpc_metrics.count(code);
         tracing::debug!(path = uri.path(), ?code, "answered a gRPC call");
         response
     }

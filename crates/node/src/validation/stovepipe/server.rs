@@ -16,10 +16,11 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::router::{CALL_TIME_MAX, Router};
-use crate::http::app::{App, stopped};
+use crate::http::app::stopped;
 use crate::http::https::{HttpsListener, Protocol};
 use crate::platform::{Listener, Platform, Stream};
 use crate::tasks::connections::Connections;
+use crate::validation::state::Validation;
 
 /// A client sends all its calls over one connection. Further clients wait in the backlog of the listener.
 pub(super) const CONNECTIONS_MAX: usize = 256;
@@ -59,9 +60,9 @@ impl GrpcServer {
     }
 
     /// Serves until the node stops, and then waits up to `grace` for open calls.
-    pub(crate) async fn serve(mut self, app: App, grace: Duration) {
-        let mut stopping = app.stopping.clone();
-        let router = Router::new(app, self.clock);
+    pub(crate) async fn serve(mut self, validation: Arc<Validation>, grace: Duration) {
+        let mut stopping = validation.app.stopping.clone();
+        let router = Router::new(validation, self.clock);
         let mut connections = Connections::without_probes(CONNECTIONS_MAX);
         loop {
             // Stopping comes first: a busy listener must not delay it.

@@ -19,17 +19,18 @@ use super::proto::{self, QueueEnablement};
 use super::spelling::Spelling;
 use super::status::{invalid, status, with_project_warning};
 use crate::http::access::{Caller, Scope};
-use crate::http::app::App;
 use crate::http::extract::wants_latest;
+use crate::http::ledger::{LEDGER, ledger_of};
 use crate::validation::error::QueueError;
 use crate::validation::ingest::{Ingest, ingest};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
+use crate::validation::state::{VALIDATION, Validation};
 use crate::validation::views::nearest_green;
 
 type Reply<Message> = Result<Response<Message>, Status>;
 
 pub(super) struct StovepipeService {
-    pub(super) app: App,
+    pub(super) validation: Arc<Validation>,
     pub(super) clock: WallClock,
 }
 
@@ -42,7 +43,7 @@ impl Stovepipe for StovepipeService {
             message: if message.is_empty() { "pong!".to_owned() } else { format!("echo: {message}") },
             service_name: "stovepipe".to_owned(),
             timestamp: millis((self.clock)()) / 1_000,
-            hostname: self.app.projections.identity().node.to_string(),
+            hostname: self.validation.app.projections.identity().node.to_string(),
         }))
     }
 
@@ -164,30 +165,29 @@ impl Stovepipe for StovepipeService {
 
 impl StovepipeService {
     fn queue_to_read(&self, headers: &HeaderMap, name: &str) -> Result<&Arc<QueueHandle>, Status> {
-        self.queue(&self.app.authorize(headers, Scope::Read).map_err(status)?.tenant, name)
+        self.queue(&self.validation.app.authorize(headers, Scope::Read).map_err(status)?.tenant, name)
     }
 
     /// A call with a token is always judged by that. Without one, a closed queue looks like an unknown one.
     fn queue_to_ingest(&self, headers: &HeaderMap, name: &str) -> Result<(&Arc<QueueHandle>, Actor), Status> {
         let is_open = |queue: &&Arc<QueueHandle>| queue.settings.open_ingest && queue.settings.name.as_str() == name;
         if is_anonymous(headers)
-            && let Some(queue) = self.app.queues.all().find(is_open)
+            && let Some(queue) = self.validation.queues.all().find(is_open)
         {
-            self.app.rate_limits.check(&Caller::without_token(&queue.settings.tenant)).map_err(status)?;
+            self.validation.app.rate_limits.check(&Caller::without_token(&queue.settings.tenant)).map_err(status)?;
             return Ok((queue, Actor::parse("anonymous").expect("it has no control characters")));
         }
-        let (tenant, actor) = self.app.identify(headers, Scope::Write).map_err(status)?;
+        let (tenant, actor) = self.validation.app.identify(headers, Scope::Write).map_err(status)?;
         Ok((self.queue(&tenant, name)?, actor))
     }
 
     fn queue(&self, tenant: &TenantId, name: &str) -> Result<&Arc<QueueHandle>, Status> {
         let name = QueueName::parse(name).map_err(|rule| invalid("queue", rule))?;
-        if self.app.ledger.is_none() {
-            return Err(Status::unavailable("this node does not take part in the ledger: see its log"));
-        }
+        self.validation.app.require(&[LEDGER, VALIDATION]).map_err(status)?;
+        ledger_of(&self.validation.app).map_err(status)?;
         let unknown =
             || invalid("queue", format_args!("{name} is not configured for the tenant {tenant} at this node"));
-        self.app.queues.get(tenant, &name).ok_or_else(unknown)
+        self.validation.queues.get(tenant, &name).ok_or_else(unknown)
     }
 }
 

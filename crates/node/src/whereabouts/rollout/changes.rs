@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::history::{Change, Containment, Presence, Vertex};
 use plimsoll_store::ledger::LedgerError;
@@ -10,7 +11,6 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 
 use super::{Filter, ITEMS_MAX, WAIT_MAX};
-use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::Query;
@@ -20,6 +20,7 @@ use crate::whereabouts::answer_builder::stale;
 use crate::whereabouts::comparison::Comparer;
 use crate::whereabouts::explanation::{doubt, evidence};
 use crate::whereabouts::sides::{Side, Sides};
+use crate::whereabouts::state::WhereState;
 
 /// Titles have no index, so a search reads this many changes of each repository.
 const SEARCHED_MAX: usize = 2_000;
@@ -35,12 +36,12 @@ const SEARCHED_MAX: usize = 2_000;
     responses((status = 200, description = "The changes.", body = RolloutChangeList), OfLedgerRead),
 )]
 pub(crate) async fn list_rollout_changes(
-    app: App,
+    State(state): State<Arc<WhereState>>,
     reading: Reading,
     Query(filter): Query<Filter>,
 ) -> Result<Response, ApiError> {
-    let repositories = filter.repositories(&app, &reading.tenant).map_err(|error| reading.aged(error))?;
-    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let repositories = filter.repositories(&state, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let environments = state.environments.of(&reading.ledger, &reading.tenant)?;
     let all = environments.in_order().await?;
     let ledger = reading.ledger.ledger();
     let matches = filter.matcher();
@@ -53,7 +54,7 @@ pub(crate) async fn list_rollout_changes(
         let Some(trunk) = Trunk::of(repository, &view) else { continue };
         let history = &view.history;
         let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
-        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
         let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
         let mut latest = comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await?;
         latest.retain(|change| matches(history.summary(change.commit)));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
@@ -11,13 +12,13 @@ use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, Rollou
 use tokio::time::Instant;
 
 use super::{Filter, WAIT_MAX};
-use crate::http::app::App;
 use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters};
 use crate::http::ledger::Reading;
 use crate::whereabouts::comparison::{CompareError, Comparer};
 use crate::whereabouts::sides::{Side, Sides};
+use crate::whereabouts::state::WhereState;
 
 parameters! {
     pub(crate) struct Named in Query {
@@ -37,12 +38,12 @@ parameters! {
     responses((status = 200, description = "The environments.", body = RolloutEnvironmentList), OfLedgerRead),
 )]
 pub(crate) async fn list_rollout_environments(
-    app: App,
+    State(state): State<Arc<WhereState>>,
     reading: Reading,
     Query((filter, Named { name })): Query<(Filter, Named)>,
 ) -> Result<Response, ApiError> {
-    let chosen = filter.repositories(&app, &reading.tenant).map_err(|error| reading.aged(error))?;
-    let environments = app.environments(&reading.ledger, &reading.tenant)?;
+    let chosen = filter.repositories(&state, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let environments = state.environments.of(&reading.ledger, &reading.tenant)?;
     let all = environments.in_order().await?;
     let epochs = reading.epochs()?;
     let matches = filter.matcher();
@@ -59,11 +60,11 @@ pub(crate) async fn list_rollout_environments(
     let deadline = Instant::now() + WAIT_MAX;
     // Forks share commits, so the repositories that were asked for claim their environments first.
     let is_chosen = |repository| chosen.iter().any(|one| Arc::ptr_eq(one, repository));
-    let others: Vec<_> = app.repositories.of(&reading.tenant).iter().filter(|one| !is_chosen(one)).collect();
+    let others: Vec<_> = state.repositories.of(&reading.tenant).iter().filter(|one| !is_chosen(one)).collect();
     for repository in chosen.iter().chain(others) {
         let comparer =
             Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
-        let sides = Sides { comparer: &comparer, repositories: &app.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
         let (own, linked): (Vec<_>, Vec<_>) =
             all.iter().filter_map(|one| Some((one, sides.of_environment(one)?))).unzip();
         let repository_name = repository.name.as_ref().map(ToString::to_string);

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTasks, SubmitError};
+use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask, SubmitError};
 use plimsoll_domain::id::{ArtifactId, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{self, DirectiveId, PullRequestState, PullRequestUrl, WriteDraft};
 use plimsoll_domain::ledger::environments::{self, EnvironmentName, Target};
@@ -117,7 +117,7 @@ pub(super) struct History {
     packages: Vec<PackageId>,
     first_merges: BTreeMap<u64, CommitId>,
     operations: u64,
-    _running: (ConsensusTasks, JoinSet<()>, watch::Sender<bool>),
+    _running: (JoinSet<()>, watch::Sender<bool>),
 }
 
 pub(super) fn url_of(number: u64) -> PullRequestUrl {
@@ -153,7 +153,8 @@ impl History {
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
         let options =
             ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
-        let (consensus, consensus_tasks) = Consensus::start(options).await.unwrap();
+        let consensus = Consensus::start(options).await.unwrap();
+        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(consensus.clone().run(task))));
 
         let (repository, (stop, stopping)) = (Arc::new(FakeRepository::default()), watch::channel(false));
         let setup = |queue: usize| {
@@ -170,7 +171,7 @@ impl History {
             Box::pin(ingest(queue, Ingest::own(queue))).await.unwrap();
         }
         let (intents, first_merges, packages) = Default::default();
-        let (commits, running) = (vec![root], (consensus_tasks, tasks, stop));
+        let (commits, running) = (vec![root], (tasks, stop));
         Self {
             tenant,
             consensus,

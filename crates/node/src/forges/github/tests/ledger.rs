@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use futures_util::future::join_all;
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, ConsensusTasks, Peers};
+use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, ConsensusTask, Peers};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{
     Command as Directives, DirectiveId, Event, PullRequest, PullRequestState, PullRequestUrl, WriteDraft,
@@ -18,6 +18,7 @@ use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::peer::NEWEST;
 use plimsoll_wire::peer::ledger::Question;
+use tokio::task::JoinSet;
 
 use super::url;
 
@@ -25,7 +26,7 @@ pub(super) struct Ledger {
     pub(super) consensus: Consensus,
     pub(super) tenant: TenantId,
     members: Arc<Members>,
-    _tasks: ConsensusTasks,
+    _tasks: JoinSet<()>,
 }
 
 /// A cluster whose version of the protocol can be changed.
@@ -64,7 +65,8 @@ impl Ledger {
         let peers = Arc::<Members>::clone(&members);
         let options =
             ConsensusOptions { node, disk, peers, clock: NodeClock::start(clock), forms_alone: false, seed: 1 };
-        let (consensus, tasks) = Consensus::start(options).await.unwrap();
+        let consensus = Consensus::start(options).await.unwrap();
+        let tasks = ConsensusTask::ALL.map(|task| consensus.clone().run(task)).into_iter().collect();
         Self { consensus, tenant: TenantId::parse("acme").unwrap(), members, _tasks: tasks }
     }
 

@@ -63,7 +63,7 @@ impl Team {
     }
 
     fn client(&self, repository: usize) -> Client {
-        let dialer = Dialer { connector: self.github.connector(), https: None };
+        let dialer = Dialer::new(self.github.connector());
         Client::new(self.options(repository).account, dialer, self.github.clock())
     }
 }

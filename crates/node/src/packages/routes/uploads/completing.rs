@@ -1,8 +1,10 @@
 //! `/uploads/{id}/complete`: an upload becomes a file, once its parts are joined.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::request::Parts;
@@ -16,15 +18,16 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
 use super::{UploadPath, WAITING_MAX, other_offset, present, unreachable};
-use crate::http::app::{App, stopped};
+use crate::http::app::stopped;
 use crate::http::documented_problems::OfCompletion;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
 use crate::http::ledger::{Writing, ledger_of, not_found};
 use crate::http::response::json;
 use crate::packages::routes::files::{check_path, media_type, relative_path, shown};
-use crate::packages::routes::incoming_bytes::{blobs_of, commit_blob};
+use crate::packages::routes::incoming_bytes::commit_blob;
 use crate::packages::routes::package::{event_of, known_package};
+use crate::packages::state::Packages;
 use crate::packages::upload_joins::{self, Joined};
 
 /// How long a request waits while parts are joined: proxies give an answer up after 60 seconds.
@@ -48,7 +51,7 @@ const JOINING_RETRY: Duration = Duration::from_secs(1);
     responses((status = 201, description = "The file.", body = v1::PackageFile), OfCompletion),
 )]
 pub(in crate::packages::routes) async fn complete_upload(
-    app: App,
+    State(packages): State<Arc<Packages>>,
     mut writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
@@ -56,8 +59,8 @@ pub(in crate::packages::routes) async fn complete_upload(
     body: Body,
 ) -> Result<Response, ApiError> {
     let asked = Asked::parse(writing.receive_json(&head, body).await?)?;
-    app.requests.upload_leases.end(&writing.tenant, id).await;
-    let upload = present(&app, &writing.tenant, id).await?;
+    packages.upload_leases.end(&writing.tenant, id).await;
+    let upload = present(&packages, &writing.tenant, id).await?;
     let ledger = writing.ledger.ledger();
     if let Some(file) = upload.file {
         let file = ledger.file(&writing.tenant, file)?.filter(|file| asked.is_for(file)).ok_or(Refusal::UploadEnded)?;
@@ -80,7 +83,7 @@ pub(in crate::packages::routes) async fn complete_upload(
     check_path(&writing, &command, (asked.package, &asked.path)).await?;
     // With more bytes it would be another file.
     let name = (writing.tenant.clone(), id, upload.offset);
-    let joining = timeout(JOINING_TIME_MAX, joined(&app, name)).await;
+    let joining = timeout(JOINING_TIME_MAX, joined(&packages, name)).await;
     let Joined { blob, kept_since, .. } = joining.unwrap_or_else(|_| {
         let detail = "the parts of the upload are being joined: send the same request again";
         Err(ApiError::new(Kind::UploadJoining, detail).retry_after(JOINING_RETRY))
@@ -94,17 +97,17 @@ pub(in crate::packages::routes) async fn complete_upload(
     let Asked { path, media_type, is_executable, .. } = asked;
     let file = NewFile { path, media_type, is_executable, blob };
     let add = |kept_since| Command::AddFile { package: asked.package, file: file.clone(), kept_since };
-    let named = commit_blob(&app, &writing, (command, &blob, kept_since), add).await;
+    let named = commit_blob(&packages, &writing, (command, &blob, kept_since), add).await;
     if named.as_ref().is_err_and(|error| error.problem.known_kind() == Some(Kind::BytesNotHere)) {
         // They are gone, and the parts are there yet.
-        app.requests.upload_joins.forget(&writing.tenant, id);
+        packages.upload_joins.forget(&writing.tenant, id);
     }
     let by = named?;
     let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
     let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     let end = UploadCommand::End { upload: id, file: Some(file.id()), expires_at };
     writing.submit_as(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
-    app.requests.upload_joins.forget(&writing.tenant, id);
+    packages.upload_joins.forget(&writing.tenant, id);
     drop_parts(&writing, id).await?;
     Ok((StatusCode::CREATED, json(&shown(&file))).into_response())
 }
@@ -154,14 +157,14 @@ impl Asked {
 
 /// The joined parts of an upload, on the disks of as many nodes as a file has to be. If they were joined for an earlier request, nodes may have
 /// removed them since, as no file named them.
-async fn joined(app: &App, name: upload_joins::Name) -> Result<Joined, ApiError> {
-    let joins = &app.requests.upload_joins;
+async fn joined(packages: &Arc<Packages>, name: upload_joins::Name) -> Result<Joined, ApiError> {
+    let joins = &packages.upload_joins;
     loop {
-        let joined = joins.join(name.clone(), whole(app.clone(), name.clone())).await?;
+        let joined = joins.join(name.clone(), whole(packages.clone(), name.clone())).await?;
         if !joined.is_stored_apart {
             return Ok(joined);
         }
-        match blobs_of(app)?.replicate(&name.0, &joined.blob).await {
+        match packages.blob_store()?.replicate(&name.0, &joined.blob).await {
             Ok(kept_since) => return Ok(Joined { kept_since, ..joined }),
             Err(BlobError::Gone) => drop(joins.forget(&name.0, name.1)),
             Err(error) => return Err(error.into()),
@@ -170,14 +173,14 @@ async fn joined(app: &App, name: upload_joins::Name) -> Result<Joined, ApiError>
 }
 
 /// Joins all parts of an upload. A single part is the whole file already.
-async fn whole(app: App, (tenant, id, _): upload_joins::Name) -> Result<Joined, ApiError> {
-    let parts = ledger_of(&app)?.ledger().parts(&tenant, id, usize::MAX)?;
+async fn whole(packages: Arc<Packages>, (tenant, id, _): upload_joins::Name) -> Result<Joined, ApiError> {
+    let parts = ledger_of(&packages.app)?.ledger().parts(&tenant, id, usize::MAX)?;
     if let [(_, only)] = parts[..] {
         return Ok(Joined { blob: only, kept_since: Sequence::default(), is_stored_apart: false });
     }
-    let (blobs, _permit) = (blobs_of(&app)?, app.requests.limits.uploads.acquire_for(&tenant)?);
+    let (blobs, _permit) = (packages.blob_store()?, packages.app.requests.limits.uploads.acquire_for(&tenant)?);
     let joining = blobs.join(&tenant, parts.into_iter().map(|(_, part)| part));
-    let mut stopping = app.stopping.clone();
+    let mut stopping = packages.app.stopping.clone();
     let joined = tokio::select! {
         biased;
         // Joining gigabytes would delay the shutdown.

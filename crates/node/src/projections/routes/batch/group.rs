@@ -18,8 +18,8 @@ use plimsoll_store::projection::{Enqueued, Outcome, Post, Series};
 use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 
 use super::Line;
-use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::projections::plane::ProjectionPlane;
 use crate::projections::routes::accepted_write::{self, FeedAcks};
 use crate::projections::routes::submitting;
 
@@ -32,7 +32,7 @@ const ANSWER_BYTES: usize = 288;
 /// Takes the groups of one batch to the writer.
 #[derive(Clone)]
 pub(super) struct GroupSender {
-    app: App,
+    plane: Arc<ProjectionPlane>,
     tenant: TenantId,
     author: Author,
     acknowledgements: u32,
@@ -80,16 +80,21 @@ pub(super) struct Answers {
 }
 
 impl GroupSender {
-    pub(super) fn new(app: App, (tenant, author): (TenantId, Author), acknowledgements: u32, series: Series) -> Self {
-        let _awaiting = accepted_write::awaiting(&app, acknowledgements).map(Arc::new);
-        Self { app, tenant, author, acknowledgements, _awaiting, series }
+    pub(super) fn new(
+        plane: Arc<ProjectionPlane>,
+        (tenant, author): (TenantId, Author),
+        acknowledgements: u32,
+        series: Series,
+    ) -> Self {
+        let _awaiting = accepted_write::awaiting(&plane, acknowledgements).map(Arc::new);
+        Self { plane, tenant, author, acknowledgements, _awaiting, series }
     }
 
     /// Enqueues as many lines as the rate limit allows, at least one; waits for that, and for room at the writer. If it is cancelled,
     /// nothing was sent.
     pub(super) async fn send(self, mut lines: Vec<Line>) -> Sent {
         let wanted = u32::try_from(lines.len()).ok().and_then(NonZeroU32::new).expect("a group has 1 to 256 lines");
-        match self.app.rate_limits.take_some(&self.tenant, wanted, RATE_PATIENCE).await {
+        match self.plane.app.rate_limits.take_some(&self.tenant, wanted, RATE_PATIENCE).await {
             Ok(granted) => {
                 let granted = usize::try_from(granted.get()).expect("no more than was asked for");
                 let rest = lines.split_off(granted);
@@ -104,14 +109,14 @@ impl GroupSender {
 
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
-        let author = self.app.storable(&self.author);
+        let author = self.plane.storable(&self.author);
         let lines = lines
             .into_iter()
             .map(|line| {
                 let submission = line?;
                 let mut remembered = Remembered::of(&submission.transition);
                 let post = Post { submission, expectation: Expectation::Any, author: author.clone() };
-                if submitting::may_need_members(&self.app, &post.submission.transition) {
+                if submitting::may_need_members(&self.plane, &post.submission.transition) {
                     remembered.whole = Some(post.submission.transition.clone());
                 }
                 posts.push(post);
@@ -121,8 +126,8 @@ impl GroupSender {
         let fate = if posts.is_empty() {
             Fate::Nothing
         } else {
-            self.app.clock_checked().await;
-            match self.app.projections.enqueue(&self.tenant, posts, &self.series).await {
+            self.plane.clock_checked().await;
+            match self.plane.app.projections.enqueue(&self.tenant, posts, &self.series).await {
                 Ok(enqueued) => Fate::Enqueued(enqueued),
                 Err(error) => Fate::Refused(error.into()),
             }
@@ -132,7 +137,7 @@ impl GroupSender {
 
     /// Counts a refusal that did not come from the store.
     fn refused(&self, error: ApiError) -> ApiError {
-        self.app.metrics.refused(&error.problem);
+        self.plane.writes.refused(&error.problem);
         error
     }
 }
@@ -157,11 +162,11 @@ impl Waiting {
             Fate::Enqueued(enqueued) => (enqueued.outcomes().await.into_iter(), None),
             Fate::Refused(error) => (Vec::new().into_iter(), Some(error)),
         };
-        let feed = FeedAcks::now(&sender.app, sender.acknowledgements);
+        let feed = FeedAcks::now(&sender.plane, sender.acknowledgements);
         let by_feed = |outcome: &Outcome| outcome.as_ref().is_ok_and(|accepted| feed.of(accepted));
         let has_accepted = outcomes.as_slice().iter().any(by_feed);
         let replicated = match has_accepted {
-            true => accepted_write::replicated(&sender.app, sender.acknowledgements).await,
+            true => accepted_write::replicated(&sender.plane, sender.acknowledgements).await,
             false => Ok(()),
         };
         let mut text = Vec::with_capacity(self.lines.len() * ANSWER_BYTES);
@@ -187,7 +192,7 @@ impl Waiting {
                 continue;
             }
             is_refused_as_a_whole |= outcome.as_ref().is_err_and(is_of_the_whole_group);
-            let settled = accepted_write::count_outcome(&sender.app, outcome);
+            let settled = accepted_write::count_outcome(&sender.plane, outcome);
             let waited = |accepted: Accepted| {
                 let waited = if feed.of(&accepted) { replicated.clone() } else { Ok(()) };
                 waited.map(|()| accepted)
@@ -228,7 +233,7 @@ async fn under_replicated(
         return BTreeMap::new();
     }
     let waited =
-        accepted_write::transitions_replicated(&sender.app, &sender.tenant, &transitions, sender.acknowledgements);
+        accepted_write::transitions_replicated(&sender.plane, &sender.tenant, &transitions, sender.acknowledgements);
     places.into_iter().zip(waited.await).filter_map(|(place, waited)| Some((place, waited.err()?))).collect()
 }
 
@@ -238,7 +243,7 @@ async fn unverifiable(sender: &GroupSender, lines: &[Named], outcomes: &[Outcome
     let asking = decided(lines, outcomes).filter_map(|(place, line, outcome)| {
         let (transition, key) = (line.whole.as_ref()?, submitting::unknown_ref(outcome)?);
         Some(async move {
-            let asked = submitting::ask_about_line(&sender.app, &sender.tenant, transition, key).await;
+            let asked = submitting::ask_about_line(&sender.plane, &sender.tenant, transition, key).await;
             asked.err().map(|error| (place, error))
         })
     });

@@ -54,7 +54,7 @@ impl Setup {
             poll: 5 * SECOND,
         };
         let account = Account::new(Forge::Github, options.api.clone(), Token::File(options.token_file.clone()));
-        let dialer = Dialer { connector: github.connector(), https: None };
+        let dialer = Dialer::new(github.connector());
         let runner = GithubActions::new(options, account, dialer, Arc::clone(&clock));
         let mut node = Node::start(clock, Some(Arc::new(runner)), deadline).await;
         node.lead(&[]).await;

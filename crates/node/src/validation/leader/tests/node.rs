@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTasks};
+use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -30,7 +30,7 @@ pub(super) struct Node {
     pub(super) repository: Arc<FakeRepository>,
     queues: Queues,
     leader: JoinSet<()>,
-    _running: (ConsensusTasks, JoinSet<()>, watch::Sender<bool>),
+    _running: (JoinSet<()>, watch::Sender<bool>),
 }
 
 impl Node {
@@ -42,7 +42,8 @@ impl Node {
         let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
         let options =
             ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
-        let (ledger, consensus) = Consensus::start(options).await.unwrap();
+        let ledger = Consensus::start(options).await.unwrap();
+        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(ledger.clone().run(task))));
 
         let defaults = QueueSettings::new(TenantId::parse("acme").unwrap(), QueueName::parse("web/main").unwrap());
         let settings = QueueSettings { deadline, poll: None, ..defaults };
@@ -51,7 +52,7 @@ impl Node {
         let queues = Queues::new(vec![setup], &ledger, None, &stopping);
         tasks.spawn(queues.clone().follow(ledger));
         let queue = Arc::clone(queues.all().next().unwrap());
-        Self { queue, repository, queues, leader: JoinSet::new(), _running: (consensus, tasks, stop) }
+        Self { queue, repository, queues, leader: JoinSet::new(), _running: (tasks, stop) }
     }
 
     /// Drops the leader's tasks, and starts new ones, as a failover does.
@@ -59,7 +60,12 @@ impl Node {
         self.leader.shutdown().await;
         sleep(SECOND).await;
         let webhooks = webhooks.iter().copied().cloned().collect();
-        self.leader.spawn(leader::run(self.queues.clone(), self.queue.ledger.clone(), webhooks));
+        self.leader.spawn(leader::run(
+            self.queues.clone(),
+            self.queue.ledger.clone(),
+            webhooks,
+            self.queue.ledger.now(),
+        ));
     }
 
     /// Commits to the branch, and ingests it.

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use super::node::{BRANCH, Node, SECOND, clock, until};
 use super::server::{Handler, Reply, Server};
+use crate::http::remote_server::Dialer;
 use crate::http::remote_server::Url;
 use crate::http::secret::Secret;
 use crate::http::signature;
@@ -90,7 +91,7 @@ impl Receiver {
             queues: None,
             events: VALIDATION_EVENTS.into(),
         };
-        Self { webhook: Arc::new(Webhook::new(options, inbox.connector(), None)), inbox, secret_file }
+        Self { webhook: Arc::new(Webhook::new(options, Dialer::new(inbox.connector()))), inbox, secret_file }
     }
 
     /// All deliveries, once the longest back-off is over.
@@ -300,7 +301,7 @@ async fn a_webhook_gets_only_its_tenant_and_queues() {
         let (mut node, receiver) = start().await;
         let (tenant, queues) = (Some(TenantId::parse(tenant).unwrap()), Some(vec![QueueName::parse(queue).unwrap()]));
         let options = WebhookOptions { tenant, queues, ..receiver.webhook.options.clone() };
-        node.lead(&[&Arc::new(Webhook::new(options, receiver.inbox.connector(), None))]).await;
+        node.lead(&[&Arc::new(Webhook::new(options, Dialer::new(receiver.inbox.connector())))]).await;
         node.push("a").await;
         assert_eq!(receiver.events().await.len(), expected);
     }

@@ -1,14 +1,11 @@
 //! One receiver: signs and posts its events, retries them, and counts the outcomes.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
 use http::{Method, StatusCode, header};
-use plimsoll_cluster::net::Connector;
-use plimsoll_dial::https::Https;
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{Label, QueueName};
@@ -81,13 +78,13 @@ enum DeliveryError {
 
 impl Webhook {
     /// `https` is needed if the URL is over TLS.
-    pub(crate) fn new(options: WebhookOptions, connector: Arc<dyn Connector>, https: Option<Https>) -> Self {
+    pub(crate) fn new(options: WebhookOptions, dialer: Dialer) -> Self {
         Self {
             options,
             delivered: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
-            dialer: Dialer { connector, https },
+            dialer,
             connections: Semaphore::new(CONNECTIONS_MAX),
         }
     }

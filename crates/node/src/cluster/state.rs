@@ -1,0 +1,29 @@
+//! The state of the routes that show a node as a whole, and so read several products.
+
+use std::sync::{Arc, OnceLock};
+
+use plimsoll_cluster::blobs::BlobStore;
+
+use super::own_program::OwnProgram;
+use crate::projections::artifact_index::ArtifactIndex;
+use crate::reports::state::Reports;
+
+#[cfg_attr(test, derive(Default))]
+pub(crate) struct OverviewSettings {
+    /// The tenants whose pull requests are polled at GitHub.
+    pub(crate) github_tenants: Vec<String>,
+    /// Whether an admin may cut the node off from its peers, for a test.
+    pub(crate) has_test_controls: bool,
+    /// Whether the data directory has a ledger that `--only projections` has left closed.
+    pub(crate) has_closed_ledger: bool,
+}
+
+pub(crate) struct Overview {
+    pub(crate) settings: OverviewSettings,
+    pub(crate) index: Arc<ArtifactIndex>,
+    /// A node hands its files over, and its backlog on, before it leaves.
+    pub(crate) blobs: Option<BlobStore>,
+    pub(crate) reports: Arc<Reports>,
+    /// Set by the owner of the node, if its program is the command line.
+    pub(crate) program: Arc<OnceLock<Arc<OwnProgram>>>,
+}

@@ -1,0 +1,57 @@
+//! The state of the routes of environments, and the start of their tasks.
+
+use std::sync::Arc;
+
+use plimsoll_cluster::consensus::Consensus;
+use plimsoll_domain::id::TenantId;
+use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::http::v1::SourceKind;
+
+use super::settings::ConfiguredEnvironments;
+use super::version_url::VersionPoller;
+use super::view::Environments;
+use crate::http::app::App;
+use crate::http::remote_server::Dialer;
+use crate::reports::state::Reports;
+use crate::repositories::all::Repositories;
+use crate::tasks::health::Product;
+use crate::tasks::supervisor::Supervisor;
+
+pub(crate) const ENVIRONMENTS: Product = "environments";
+
+/// The environments of all tenants.
+pub(crate) struct AllEnvironments {
+    pub(crate) configured: ConfiguredEnvironments,
+    pub(crate) repositories: Repositories,
+    pub(crate) reports: Arc<Reports>,
+}
+
+impl AllEnvironments {
+    /// Starts to poll the URLs that show a version, if there are a ledger and a way to other servers.
+    pub(crate) fn start(self, app: &App, supervisor: &mut Supervisor, dialer: Option<&Dialer>) -> Arc<Self> {
+        for settings in self.configured.iter() {
+            let (Some(url), Some(ledger), Some(dialer)) = (&settings.version_url, &app.ledger, dialer) else {
+                continue;
+            };
+            let poller = VersionPoller {
+                settings: settings.clone(),
+                url: url.clone(),
+                dialer: dialer.clone(),
+                ledger: ledger.clone(),
+                repositories: self.repositories.clone(),
+                health: self.reports.sources.get(&settings.tenant, SourceKind::VersionUrl, settings.name.as_str()),
+            };
+            supervisor.spawn(ENVIRONMENTS, Arc::new(poller), VersionPoller::run);
+        }
+        Arc::new(self)
+    }
+
+    /// A tenant's environments as this node shows them now.
+    pub(crate) fn of<'a>(
+        &'a self,
+        ledger: &'a Consensus,
+        tenant: &'a TenantId,
+    ) -> Result<Environments<'a>, LedgerError> {
+        Environments::new(ledger, tenant, &self.configured, &self.repositories, &self.reports.backlog.of(tenant))
+    }
+}

@@ -1,0 +1,33 @@
+//! The state of the webhooks and pollers of forges.
+
+use std::sync::Arc;
+
+use plimsoll_domain::id::TenantId;
+
+use super::github::GithubOptions;
+use super::options::WebhookSecrets;
+use crate::forge_api::account::Account;
+use crate::forge_api::client::Client;
+use crate::forge_api::metrics::GithubMetrics;
+use crate::http::app::App;
+use crate::http::remote_server::Dialer;
+use crate::reports::state::Reports;
+use crate::repositories::all::Repositories;
+use crate::tasks::health::Product;
+
+pub(crate) const FORGES: Product = "forges";
+
+pub(crate) struct Forges {
+    pub(crate) app: App,
+    pub(crate) github: GithubOptions,
+    pub(crate) secrets: WebhookSecrets,
+    pub(crate) repositories: Repositories,
+    pub(crate) reports: Arc<Reports>,
+    pub(crate) metrics: Arc<GithubMetrics>,
+}
+
+impl Forges {
+    pub(crate) fn client(&self, tenant: &TenantId, account: &Account, dialer: &Dialer) -> Client {
+        Client::new(account.clone(), dialer.clone(), self.app.clock.as_wall_clock()).counted(&self.metrics, tenant)
+    }
+}

@@ -1,0 +1,87 @@
+//! The state of the routes of packages, and the start of their tasks.
+
+use std::sync::Arc;
+
+use plimsoll_cluster::blobs::{BlobStore, Bucket};
+use plimsoll_store::blobs::Blobs;
+use plimsoll_wire::problem::Kind;
+
+use super::PackageOptions;
+use super::expiry::{self, GracePeriod};
+use super::file_quota::FileQuota;
+use super::package_index::PackageIndex;
+use super::upload_joins::UploadJoins;
+use super::upload_leases::UploadLeases;
+use crate::http::app::App;
+use crate::http::error::ApiError;
+use crate::metrics::text_format::counter;
+use crate::tasks::health::Product;
+use crate::tasks::supervisor::Supervisor;
+
+pub(crate) const PACKAGES: Product = "packages";
+
+pub(crate) struct Packages {
+    pub(super) app: App,
+    pub(super) options: PackageOptions,
+    /// The bytes of files, replicated in a cluster; `None` if this node keeps none.
+    pub(crate) blobs: Option<BlobStore>,
+    pub(crate) index: Arc<PackageIndex>,
+    pub(super) upload_leases: UploadLeases,
+    pub(super) upload_joins: UploadJoins,
+    pub(super) file_quota: Arc<FileQuota>,
+}
+
+#[cfg_attr(test, derive(Default))]
+pub(crate) struct PackageSettings {
+    pub(crate) options: PackageOptions,
+    pub(crate) blobs: Option<Blobs>,
+    pub(crate) bucket: Option<Bucket>,
+}
+
+impl Packages {
+    /// Starts expiry and the upkeep of files, if there is a ledger.
+    pub(crate) fn start(app: &App, supervisor: &mut Supervisor, settings: PackageSettings) -> Arc<Self> {
+        let PackageSettings { options, blobs, bucket } = settings;
+        let blobs = blobs.map(|mut blobs| {
+            blobs = blobs.with_reserve(Arc::clone(&app.free_bytes), app.reserve_bytes);
+            if let Some(ledger) = &app.ledger {
+                blobs = blobs.with_ledger(ledger.ledger().clone());
+            }
+            match &app.cluster {
+                Some(cluster) => cluster.keep_blobs(blobs, options.copies).with_bucket(bucket),
+                None => BlobStore::alone(blobs).with_bucket(bucket),
+            }
+        });
+        if let Some(ledger) = &app.ledger {
+            let grace = GracePeriod::of(&options);
+            supervisor.spawn(PACKAGES, (ledger.clone(), app.projections.clone()), move |(ledger, projections)| {
+                expiry::run(ledger, move || projections.fence(), grace)
+            });
+        }
+        if let Some(files) = blobs.clone().zip(app.ledger.clone()) {
+            let held_bytes_max = options.bucket.held_bytes_max;
+            supervisor.spawn(PACKAGES, files.clone(), |(blobs, _)| blobs.repair_replicas());
+            supervisor.spawn(PACKAGES, files.clone(), |(blobs, ledger)| blobs.remove_dropped(ledger.ledger().clone()));
+            supervisor.spawn(PACKAGES, files.clone(), |(blobs, ledger)| blobs.scrub(ledger));
+            supervisor.spawn(PACKAGES, files, move |(blobs, ledger)| blobs.maintain_bucket(ledger, held_bytes_max));
+        }
+        Arc::new(Self {
+            app: app.clone(),
+            options,
+            blobs,
+            index: Arc::default(),
+            upload_leases: UploadLeases::default(),
+            upload_joins: UploadJoins::default(),
+            file_quota: Arc::default(),
+        })
+    }
+
+    pub(crate) fn blob_store(&self) -> Result<&BlobStore, ApiError> {
+        self.blobs.as_ref().ok_or_else(|| ApiError::new(Kind::NotReady, "this node cannot store files: see its log"))
+    }
+
+    pub(crate) fn render_metrics(&self, text: &mut String) {
+        counter(text, "plimsoll_damaged_files_total", "Damaged files of packages that were found on this disk.")
+            .value(self.blobs.as_ref().map_or(0, BlobStore::damaged));
+    }
+}

@@ -1,0 +1,133 @@
+//! The table of contents of a node: starts each product, and hands it the products that it uses.
+//!
+//! A product comes after those that it uses. [`crate::routes`] mounts their routes, and [`crate::metrics_page`] lists their metrics.
+
+use std::sync::Arc;
+
+use plimsoll_cluster::net::Connector;
+use plimsoll_store::error::ReadError;
+
+use crate::cluster::state::{Overview, OverviewSettings};
+use crate::directives::comparison_cache::ComparisonCache;
+use crate::environments::settings::ConfiguredEnvironments;
+use crate::environments::state::AllEnvironments;
+use crate::forges::github::GithubOptions;
+use crate::forges::options::WebhookSecrets;
+use crate::forges::state::Forges;
+use crate::http::app::App;
+use crate::http::remote_server::Dialer;
+use crate::packages::state::{PackageSettings, Packages};
+use crate::projections::plane::{ProjectionPlane, ProjectionSettings};
+use crate::reports::state::Reports;
+use crate::repositories::all::Repositories;
+use crate::repositories::{RepositorySetup, fetching};
+use crate::tasks::supervisor::Supervisor;
+use crate::validation::QueueSetup;
+use crate::validation::leader::webhooks::Webhook;
+use crate::validation::state::Validation;
+use crate::whereabouts::lookup::Indexes;
+use crate::whereabouts::merge_times::MergeTimes;
+use crate::whereabouts::state::WhereState;
+use crate::{announcements, forges};
+
+/// The settings of each product. [`crate::node`] makes them from the released structs.
+#[cfg_attr(test, derive(Default))]
+pub(crate) struct Settings {
+    pub(crate) projections: ProjectionSettings,
+    pub(crate) packages: PackageSettings,
+    pub(crate) queues: Vec<QueueSetup>,
+    pub(crate) webhooks: Vec<Arc<Webhook>>,
+    pub(crate) repositories: Vec<RepositorySetup>,
+    pub(crate) environments: ConfiguredEnvironments,
+    pub(crate) github: GithubOptions,
+    pub(crate) forge_secrets: WebhookSecrets,
+    pub(crate) overview: OverviewSettings,
+    /// The way to forges and to URLs that show a version. Without it, as in a drill, nothing is polled or announced.
+    pub(crate) connector: Option<Arc<dyn Connector>>,
+}
+
+pub(crate) struct Products {
+    pub(crate) projections: Arc<ProjectionPlane>,
+    pub(crate) directives: Arc<ComparisonCache>,
+    pub(crate) packages: Arc<Packages>,
+    pub(crate) repositories: Repositories,
+    pub(crate) validation: Arc<Validation>,
+    pub(crate) reports: Arc<Reports>,
+    pub(crate) environments: Arc<AllEnvironments>,
+    pub(crate) forges: Arc<Forges>,
+    pub(crate) whereabouts: Arc<WhereState>,
+    pub(crate) overview: Arc<Overview>,
+}
+
+impl Products {
+    /// A product starts no task if it has no ledger, or nothing is configured for it.
+    pub(crate) fn start(app: &App, supervisor: &mut Supervisor, settings: Settings) -> Result<Self, ReadError> {
+        let dialer = settings.connector.map(Dialer::new);
+
+        let projections = ProjectionPlane::start(app, supervisor, settings.projections);
+
+        let packages = Packages::start(app, supervisor, settings.packages);
+
+        let queues = Validation::queues(app, settings.queues, packages.blobs.as_ref());
+        let repositories = Repositories::new(&settings.repositories, &queues);
+        fetching::start(supervisor, &repositories, &app.clock.as_wall_clock());
+        let tags = Box::new(repositories.clone());
+        let validation = Validation::start(app, supervisor, queues, settings.webhooks.clone(), tags);
+
+        let reports = Reports::start(app, supervisor)?;
+
+        let environments = AllEnvironments {
+            configured: settings.environments,
+            repositories: repositories.clone(),
+            reports: Arc::clone(&reports),
+        };
+        let environments = environments.start(app, supervisor, dialer.as_ref());
+
+        let forges = Arc::new(Forges {
+            app: app.clone(),
+            github: settings.github,
+            secrets: settings.forge_secrets,
+            repositories: repositories.clone(),
+            reports: Arc::clone(&reports),
+            metrics: Arc::default(),
+        });
+        forges::start(&forges, supervisor, dialer.as_ref());
+
+        let whereabouts = Arc::new(WhereState {
+            indexes: Indexes { artifacts: Arc::clone(&projections.index), packages: Arc::clone(&packages.index) },
+            repositories: repositories.clone(),
+            environments: Arc::clone(&environments),
+            merge_times: MergeTimes::default(),
+        });
+
+        announcements::start(supervisor, &forges, &environments, &settings.webhooks, dialer.as_ref());
+
+        let overview = Arc::new(Overview {
+            settings: settings.overview,
+            index: Arc::clone(&projections.index),
+            blobs: packages.blobs.clone(),
+            reports: Arc::clone(&reports),
+            program: Arc::default(),
+        });
+
+        let directives = Arc::default();
+        Ok(Self {
+            projections,
+            directives,
+            packages,
+            repositories,
+            validation,
+            reports,
+            environments,
+            forges,
+            whereabouts,
+            overview,
+        })
+    }
+
+    /// With nothing configured, and without tasks.
+    #[cfg(test)]
+    pub(crate) fn idle(app: &App) -> Self {
+        Self::start(app, &mut Supervisor::default(), Settings::default()).unwrap()
+    }
+}

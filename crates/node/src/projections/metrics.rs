@@ -1,0 +1,100 @@
+//! Metrics of the projection store. Its state is read at each scrape, and a value that cannot be read is `NaN`.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use plimsoll_store::Accepted;
+use plimsoll_store::projection::Projections;
+use plimsoll_wire::problem::{Kind, Problem};
+
+use super::artifact_index::ArtifactIndex;
+use crate::http::app::App;
+use crate::metrics::load;
+use crate::metrics::text_format::{counter, gauge, or_nan};
+
+/// Counts transitions and retirements, also those of batches.
+pub(crate) struct WriteCounters {
+    accepted: AtomicU64,
+    repeated: AtomicU64,
+    refused: BTreeMap<&'static str, AtomicU64>,
+}
+
+impl Default for WriteCounters {
+    fn default() -> Self {
+        let refused = Kind::ALL.iter().map(|kind| (kind.name(), AtomicU64::new(0))).collect();
+        Self { accepted: AtomicU64::new(0), repeated: AtomicU64::new(0), refused }
+    }
+}
+
+impl WriteCounters {
+    /// A write was accepted, or had been before.
+    pub(super) fn accepted(&self, accepted: &Accepted) {
+        let writes = if accepted.repeated { &self.repeated } else { &self.accepted };
+        writes.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn refused(&self, problem: &Problem) {
+        let kind = problem.known_kind().unwrap_or(Kind::Internal);
+        self.refused[kind.name()].fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, text: &mut String) {
+    let projections = &app.projections;
+    counter(text, "plimsoll_writes_total", "Accepted writes, and repeated writes that had been accepted before.")
+        .by("outcome", [("accepted", load(&writes.accepted)), ("repeated", load(&writes.repeated))]);
+    counter(text, "plimsoll_writes_refused_total", "Refused writes by the name of the problem.")
+        .by("problem", writes.refused.iter().map(|(problem, count)| (problem, load(count))));
+    render_store(projections, text);
+
+    let tenants = app.access.tenants();
+    let usages: Vec<_> = tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
+    gauge(text, "plimsoll_tenant_bytes", "Size of the tenant's stored transitions, without indexes.")
+        .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
+    gauge(text, "plimsoll_tenant_transitions", "Stored transitions and tombstones of the tenant.")
+        .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
+    let help = "Facts that the index of GET /where has yet to read. It is rebuilt after each start.";
+    gauge(text, "plimsoll_where_index_lag_facts", help).value(index.lag(projections));
+}
+
+fn render_store(projections: &Projections, text: &mut String) {
+    let help = "Free space that the storage engine needs to merge its files, in addition to reserve_mib.";
+    gauge(text, "plimsoll_disk_needed_bytes", help).value(projections.room_needed());
+    let help = "Sequence of the latest change that is on this node's disk.";
+    gauge(text, "plimsoll_durable_sequence", help).value(projections.progress().durable);
+    let help = "Disk space used by transitions, without the ledger and the files of packages.";
+    gauge(text, "plimsoll_store_disk_bytes", help).value(or_nan(projections.disk_bytes().ok()));
+    gauge(text, "plimsoll_store_facts", "Transitions and tombstones of all tenants.")
+        .value(or_nan(projections.fingerprint().ok().map(|fingerprint| fingerprint.count)));
+    let help = "1 while the store refuses writes because its disk fails, is full, or hangs.";
+    gauge(text, "plimsoll_store_failed", help).value(u8::from(projections.failure().is_some()));
+    gauge(text, "plimsoll_write_queue_requests", "Writes that wait for the disk.").value(projections.queue_length());
+
+    let conflicts = projections.conflict_counts();
+    let help = "Conflicting writes of several nodes, by the rule that decided which one was kept.";
+    counter(text, "plimsoll_conflicts_total", help).by("rule", [(3, conflicts.disputes()), (6, conflicts.reuses())]);
+    let help = "Transitions of retired artifacts that were purged.";
+    counter(text, "plimsoll_forgotten_facts_total", help).value(projections.purged_transitions());
+    let help = "Artifacts that were retired before this time are purged. 0 before the first purge since the start.";
+    gauge(text, "plimsoll_horizon_timestamp_seconds", help).value(projections.purged_until().get() / 1_000_000_000);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writes_and_tenants_are_rendered_with_their_labels() {
+        let (app, _writer) = App::in_memory();
+        let (writes, mut text) = (WriteCounters::default(), String::new());
+        writes.refused(&Problem::new(Kind::DiskFull, ""));
+        render(&app, &writes, &ArtifactIndex::default(), &mut text);
+        for line in [
+            r#"plimsoll_writes_refused_total{problem="disk-full"} 1"#,
+            r#"plimsoll_writes_total{outcome="accepted"} 0"#,
+            r#"plimsoll_tenant_transitions{tenant="default"} 0"#,
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The state of the routes of projections, and the start of their tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::HeaderMap;
+use plimsoll_cluster::cluster::Cluster;
+use plimsoll_domain::id::{Author, TenantId};
+use plimsoll_wire::problem::Kind;
+
+use super::artifact_index::ArtifactIndex;
+use super::metrics::{self, WriteCounters};
+use super::purging;
+use crate::http::access::Scope;
+use crate::http::app::App;
+use crate::http::error::ApiError;
+use crate::tasks::health::Product;
+use crate::tasks::supervisor::Supervisor;
+
+/// The tasks that no post and no cursor waits for.
+const HOUSEKEEPING: Product = "housekeeping";
+
+pub(crate) struct ProjectionPlane {
+    pub(super) app: App,
+    pub(crate) index: Arc<ArtifactIndex>,
+    pub(super) writes: WriteCounters,
+    pub(super) settings: ProjectionSettings,
+}
+
+#[cfg_attr(test, derive(Default))]
+pub(crate) struct ProjectionSettings {
+    /// How long a write waits for other members' disks.
+    pub(crate) ack_timeout: Duration,
+    /// How long retired artifacts are kept.
+    pub(crate) retention: Duration,
+    /// For a member without its peer port: whether a member had an earlier release when it last heard of them.
+    pub(crate) had_earlier_release: bool,
+}
+
+impl ProjectionPlane {
+    pub(crate) fn start(app: &App, supervisor: &mut Supervisor, settings: ProjectionSettings) -> Arc<Self> {
+        let plane =
+            Arc::new(Self { app: app.clone(), index: Arc::default(), writes: WriteCounters::default(), settings });
+        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| {
+            Arc::clone(&plane.index).follow(plane.app.projections.clone())
+        });
+        // A member without its peer port is cut off: it cannot confirm a purge.
+        if !app.lacks_peer_port {
+            let retention = plane.settings.retention;
+            supervisor.spawn(HOUSEKEEPING, app.clone(), move |app| {
+                purging::run(app.projections.clone(), app.cluster.clone(), app.clock.as_wall_clock(), retention)
+            });
+        }
+        plane
+    }
+
+    pub(crate) fn render_metrics(&self, text: &mut String) {
+        metrics::render(&self.app, &self.writes, &self.index, text);
+    }
+
+    /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
+    /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
+    pub(super) fn authorize_write(&self, headers: &HeaderMap) -> Result<(TenantId, Author), ApiError> {
+        let (tenant, actor) = self.app.identify(headers, Scope::Write)?;
+        if self.app.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
+            let detail = "the node is new, and has not reached the members of its cluster yet";
+            return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
+        }
+        Ok((tenant, actor.into()))
+    }
+
+    /// Call this before a write of projections: see [`Cluster::clock_checked`].
+    pub(super) async fn clock_checked(&self) {
+        if let Some(cluster) = &self.app.cluster {
+            cluster.clock_checked().await;
+        }
+    }
+
+    /// The author to store with a write: none while a member has an earlier release, which could not read it.
+    pub(super) fn storable(&self, author: &Author) -> Option<Author> {
+        let has_earlier_release =
+            self.app.cluster.as_ref().map_or(self.settings.had_earlier_release, Cluster::has_earlier_release);
+        (!has_earlier_release).then(|| author.clone())
+    }
+}

@@ -1,0 +1,26 @@
+//! The backlog and the sources of a node, and the start of the backlog's task.
+
+use std::sync::Arc;
+
+use plimsoll_store::error::ReadError;
+
+use super::backlog::Backlog;
+use super::sources::Sources;
+use crate::http::app::App;
+use crate::tasks::supervisor::Supervisor;
+
+pub(crate) struct Reports {
+    pub(crate) backlog: Arc<Backlog>,
+    pub(crate) sources: Sources,
+}
+
+impl Reports {
+    /// While its task is down, reports are still accepted: they wait on the disk.
+    pub(crate) fn start(app: &App, supervisor: &mut Supervisor) -> Result<Arc<Self>, ReadError> {
+        let backlog = Backlog::open(&app.projections)?;
+        if let Some(ledger) = app.ledger.clone() {
+            supervisor.spawn("backlog", (Arc::clone(&backlog), ledger), |(backlog, ledger)| backlog.hand_on(ledger));
+        }
+        Ok(Arc::new(Self { backlog, sources: Sources::default() }))
+    }
+}
