@@ -162,6 +162,18 @@ impl Cluster {
     /// # Panics
     /// If it does not come up.
     pub fn start_program(&self, program: &Path, number: u8, tls: &Path) {
+        self.launch(program, number, tls, &[]);
+    }
+
+    /// Starts a node with `--only projections`.
+    ///
+    /// # Panics
+    /// If it does not come up.
+    pub fn start_only_projections(&self, number: u8) {
+        self.launch(binary(), number, self.certificates(number), &["--only", "projections"]);
+    }
+
+    fn launch(&self, program: &Path, number: u8, tls: &Path, more: &[&str]) {
         let site = self.site(number);
         let peer = self.peer_address(number);
         let seeds: Vec<String> = self.numbers().map(|number| self.peer_address(number)).collect();
@@ -171,7 +183,8 @@ impl Cluster {
             .log_to(&site.folder.join("log"))
             .arguments(&["--peer-listen", &peer, "--advertise", &peer, "--seed", &seeds.join(",")])
             .arguments(&["--region", site.region, "--tls", tls])
-            .arguments(&self.arguments);
+            .arguments(&self.arguments)
+            .arguments(more);
         let start = match site.clock.get() {
             Some(clock) => clock.given_to(start),
             None => start,

@@ -15,6 +15,7 @@ mod identities;
 mod ledger;
 mod legion;
 mod load;
+mod only_projections;
 mod order;
 mod packages;
 mod phases;

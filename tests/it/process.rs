@@ -78,3 +78,53 @@ fn a_blocked_log_pipe_delays_neither_requests_nor_shutdown() {
         thread::sleep(Duration::from_millis(50));
     }
 }
+
+/// Each route of the description is tried, so a new product cannot be forgotten.
+#[test]
+fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Start::on(folder.path()).arguments(&["--only", "projections"]).start().unwrap();
+    let description = node.get("/openapi.json").json();
+    for (path, item) in description["paths"].as_object().unwrap() {
+        for (method, operation) in item.as_object().unwrap() {
+            let first = path.split('/').nth(1).unwrap();
+            let is_served = SERVED_WITH_ONLY_PROJECTIONS.contains(&first) && !path.starts_with("/cluster/ledger");
+            let is_described = operation["responses"]["503"].to_string().contains("product-unavailable");
+            assert_eq!(is_described, !is_served, "{method} {path}");
+            if !is_served {
+                let answer = node.send(&method.to_uppercase(), &path.replace(['{', '}', '*'], ""), &[], b"");
+                assert_eq!(answer.status, 503, "{method} {path}: {answer:?}");
+                assert!(method == "head" || answer.body.contains("--only projections"), "{method} {path}: {answer:?}");
+            }
+        }
+    }
+    assert_eq!(node.get("/console").status, 503);
+    assert_eq!(node.get("/projections").status, 200);
+}
+
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 12] = [
+    "projections",
+    "projection",
+    "statuses",
+    "conflicts",
+    "retirements",
+    "activity",
+    "nodes",
+    "cluster",
+    "client",
+    "healthz",
+    "readyz",
+    "metrics",
+];
+
+#[test]
+fn a_restored_ledger_cannot_be_left_closed() {
+    let folder = tempfile::tempdir().unwrap();
+    let partial = ["--only", "projections", "--restored"];
+    assert!(Start::on(folder.path()).arguments(&partial).start().unwrap().stop().success());
+    assert!(Start::on(folder.path()).start().unwrap().stop().success());
+    let mut command = serve(folder.path(), "127.0.0.1:0");
+    command.args(partial);
+    let refused = finish(command, "");
+    assert!(refused.code == 2 && refused.remarks.contains("once with --restored alone"), "{refused:?}");
+}

@@ -38,6 +38,11 @@ const FILE_VARIABLE: &str = "PLIMSOLL_CONFIG";
 const RESTORED: &str = "restored";
 const RESTORED_VARIABLE: &str = "PLIMSOLL_RESTORED";
 
+/// The flag for a node that runs a part of the product, and the only such part.
+const ONLY: &str = "only";
+const ONLY_VARIABLE: &str = "PLIMSOLL_ONLY";
+const PROJECTIONS: &str = "projections";
+
 /// The flag for a file that takes the place of [`TOKENS_VARIABLE`].
 const TOKENS_FILE: &str = "tokens-file";
 const TOKENS_FILE_VARIABLE: &str = "PLIMSOLL_TOKENS_FILE";
@@ -53,6 +58,7 @@ pub(crate) struct ServeArguments {
     tokens_file: Option<PathBuf>,
     flags: Vec<(&'static str, String)>,
     is_restored: bool,
+    runs_only_projections: bool,
 }
 
 impl Args for ServeArguments {
@@ -78,7 +84,18 @@ impl Args for ServeArguments {
                 "Start on a data directory that was restored from a backup. The votes in a backup are outdated, so the node joins the \
                  ledger as a new voter. Use it for the first start only.",
             );
-        SETTING_GROUPS.iter().fold(command.arg(file).arg(tokens_file).arg(restored), |command, group| {
+        let only = Arg::new(ONLY)
+            .long(ONLY)
+            .value_name("PART")
+            .value_parser([PROJECTIONS])
+            .env(ONLY_VARIABLE)
+            .help("Run only the projection store, without the ledger and the repositories.")
+            .long_help(
+                "Run only the projection store, with membership, probes and metrics. The ledger, the files of packages and the \
+                 repositories stay closed and untouched, and their routes answer 503. The node keeps its seat in the ledger, and catches \
+                 up when it is started without this flag.",
+            );
+        SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, only]), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
             command.args(settings.map(|setting| flag(setting).help_heading(group.heading)))
         })
@@ -113,7 +130,13 @@ impl FromArgMatches for ServeArguments {
         let flags = flags.filter_map(|setting| Some((setting.key, given(setting)?)));
         let is_restored = matches.get_flag(RESTORED);
         let [file, tokens_file] = [FILE, TOKENS_FILE].map(|name| matches.get_one(name).cloned());
-        Ok(Self { file, tokens_file, flags: flags.collect(), is_restored })
+        Ok(Self {
+            file,
+            tokens_file,
+            flags: flags.collect(),
+            is_restored,
+            runs_only_projections: matches.contains_id(ONLY),
+        })
     }
 
     fn update_from_arg_matches(&mut self, _: &ArgMatches) -> Result<(), clap::Error> {
@@ -125,6 +148,13 @@ impl FromArgMatches for ServeArguments {
 pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result<(), Failure> {
     let variables = variables(std::env::vars_os())?;
     let mut config = load(arguments, &variables)?;
+    // The ledger would later open with the votes of the snapshot, and could vote twice in a term.
+    if arguments.is_restored && arguments.runs_only_projections && plimsoll_node::restore::has_ledger(&config.data_dir)
+    {
+        let detail = "--restored, --only: the data directory has a ledger, which also has to learn that it was restored. Start the node \
+                      once with --restored alone";
+        return Err(Failure::Config { detail: detail.to_owned() });
+    }
     let filter = EnvFilter::try_new(&config.log)
         .map_err(|error| Failure::Config { detail: format!("log: {:?} is not a valid filter: {error}", config.log) })?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -221,7 +251,7 @@ async fn run(
 ) -> Result<(), Failure> {
     let mut signals = Signals::new().context("cannot handle signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot handle signals")?;
-    let mut node = start(config, arguments.is_restored, telemetry).await.map_err(|error| failure(&error))?;
+    let mut node = start(config, arguments, telemetry).await.map_err(|error| failure(&error))?;
     // A program that started the node on port 0 needs the URL; the log is for the operator.
     let url = node.url();
     printer.answer(&json!({"url": url}), || format!("serving at {url}"))?;
@@ -282,15 +312,25 @@ pub(crate) fn failed() -> Failure {
     Failure::Other(anyhow!("the node has failed; see its log"))
 }
 
-async fn start(config: &Config, is_restored: bool, telemetry: &Telemetry) -> Result<RunningNode, StartError> {
-    let mut platform = Platform { log_lines_lost: telemetry.lines_lost(), ..Platform::real(config).await? };
+async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetry) -> Result<RunningNode, StartError> {
+    let &ServeArguments { is_restored, runs_only_projections, .. } = arguments;
+    let mut platform = if runs_only_projections {
+        Platform::real_for_projections(config).await?
+    } else {
+        Platform::real(config).await?
+    };
+    platform.log_lines_lost = telemetry.lines_lost();
     if let Some(ledger) = &mut platform.ledger {
         ledger.is_restored = is_restored;
     }
-    let legacy = members_file::read(&config.data_dir)?;
+    let options = NodeOptions { legacy: members_file::read(&config.data_dir)?, ..config.node_options() };
     let engine = platform.directory.as_ref().map_or("none", |directory| directory.kind().name());
-    let validation = ValidationSetup::real(config).await?;
-    let node = Node::start_with(NodeOptions { legacy, ..config.node_options() }, platform, validation).await?;
+    let node = if runs_only_projections {
+        tracing::info!("running only the projection store: the ledger, the packages and the repositories stay closed");
+        Node::start_only_projections(options, platform, is_restored).await?
+    } else {
+        Node::start_with(options, platform, ValidationSetup::real(config).await?).await?
+    };
     node.hand_out_program();
     if node.peer_address().is_some() {
         members_file::remove(&config.data_dir);

@@ -106,7 +106,9 @@ fn show(
         Lines::of(&format!(
             "{}\n\n{summary}{}{}",
             status_table(status),
-            ledger.unwrap_or_default(),
+            ledger
+                .as_deref()
+                .unwrap_or("\nthis node runs without the ledger: it has --only projections, or its log says why"),
             reports::text(status)
         ))
     })?;
