@@ -1,6 +1,7 @@
 //! The process as a supervisor sees it: signals, exit codes, and a blocked log pipe.
 
 use std::net::TcpListener;
+use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -76,6 +77,21 @@ fn a_blocked_log_pipe_delays_neither_requests_nor_shutdown() {
     while process.try_wait().unwrap().is_none() {
         assert!(told.elapsed() < PATIENCE, "shutdown blocks on the log pipe");
         thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn a_node_feeds_the_watchdog_of_systemd() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("notify");
+    let systemd = UnixDatagram::bind(&path).unwrap();
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    let start = Start::on(&folder.path().join("data")).variable("NOTIFY_SOCKET", text(&path));
+    let _node = start.variable("WATCHDOG_USEC", "400000").start().unwrap();
+    for _ in 0..3 {
+        let mut message = [0; 64];
+        let length = systemd.recv(&mut message).unwrap();
+        assert_eq!(&message[..length], b"WATCHDOG=1\n");
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod descriptors;
 pub(crate) mod telemetry;
+mod watchdog;
 
 use std::ffi::OsString;
 use std::fs;
@@ -168,6 +169,7 @@ pub(crate) fn serve(arguments: &ServeArguments, printer: &mut Printer) -> Result
     }
     descriptors::provide(&mut config)?;
     own_files::keep(&config.data_dir);
+    runtime.spawn(watchdog::feed());
     let served = runtime.block_on(run(&config, (arguments, &variables), &telemetry, printer));
     telemetry.end(&served);
     served
