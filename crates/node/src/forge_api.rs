@@ -1,6 +1,6 @@
 //! Calls the APIs of GitHub, GitLab and Gitea, for pollers, comments and the runner for GitHub Actions.
 //!
-//! A rate limit belongs to a token. So all users of a token share one `account`, which has the connection and the `rate_limit`.
+//! A rate limit belongs to a token. So each `account` with that token uses the same session, which has the connection and the `rate_limit`.
 //!
 //! - `client` sends the requests of an account, and follows redirects within its `address`.
 //! - `response_class` says what a response means, `poll_error` explains a failure, and `link_header` finds the next page.

@@ -194,6 +194,7 @@ fn product_settings(
         environments: validation.environments,
         github: options.github.clone(),
         forge_secrets: validation.forge_secrets,
+        forge_sessions: validation.forge_sessions,
         overview: OverviewSettings {
             github_tenants: options.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
             has_test_controls: options.has_test_controls,

@@ -11,6 +11,7 @@ use crate::cluster::state::{Overview, OverviewSettings};
 use crate::directives::comparison_cache::ComparisonCache;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::environments::state::AllEnvironments;
+use crate::forge_api::account::Sessions;
 use crate::forges::github::GithubOptions;
 use crate::forges::options::WebhookSecrets;
 use crate::forges::state::Forges;
@@ -41,6 +42,7 @@ pub(crate) struct Settings {
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) github: GithubOptions,
     pub(crate) forge_secrets: WebhookSecrets,
+    pub(crate) forge_sessions: Sessions,
     pub(crate) overview: OverviewSettings,
     /// The way to forges and to URLs that show a version. Without it, as in a drill, nothing is polled or announced.
     pub(crate) connector: Option<Arc<dyn Connector>>,
@@ -87,6 +89,7 @@ impl Products {
             app: app.clone(),
             github: settings.github,
             secrets: settings.forge_secrets,
+            sessions: settings.forge_sessions,
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
             metrics: Arc::default(),

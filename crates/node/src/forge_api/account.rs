@@ -1,8 +1,8 @@
 //! A token at a forge, and the state that all its users share.
 
+use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::{fmt, io, panic};
+use std::sync::{Arc, PoisonError};
 
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -14,14 +14,12 @@ use super::response_class::Allowance;
 use crate::http::remote_server::Connection;
 use crate::http::secret::Secret;
 
-/// A token at one API. Clones share its connection and its rate limit.
-#[derive(Clone)]
+/// The token for an API, as the configuration names it.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Account {
     pub(crate) forge: Forge,
     pub(crate) api: ApiAddress,
     pub(crate) token: Token,
-    /// The public `Config` contains accounts, and has to stay unwind safe. A panic in a request only drops the connection.
-    pub(super) shared: Arc<panic::AssertUnwindSafe<Shared>>,
 }
 
 /// Where a token comes from.
@@ -34,62 +32,47 @@ pub(crate) enum Token {
     File(PathBuf),
 }
 
+/// What all requests with one token share.
 #[derive(Default)]
-pub(super) struct Shared {
+pub(super) struct Session {
+    pub(super) token: Option<Secret>,
     /// Locked during a request, because GitHub asks for one request at a time.
-    pub(super) session: Mutex<Session>,
+    pub(super) line: Mutex<Line>,
     /// When a comment was last written.
     pub(super) commented_at: Mutex<Option<Instant>>,
 }
 
-/// The connection and the rate limit of a token. A rotated token gets a new session.
+/// The connection and the rate limit of a token.
 #[derive(Default)]
-pub(super) struct Session {
-    pub(super) token: Option<Secret>,
+pub(super) struct Line {
     pub(super) connection: Option<Connection>,
     pub(super) limit: RateLimit,
     /// The rest of the rate limit, as GitHub last reported it.
     pub(super) allowance: Option<Allowance>,
 }
 
-/// Hands out one account for each token.
-#[derive(Default)]
-pub(crate) struct Accounts(Vec<Account>);
+/// The session that each account of a node has used last. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct Sessions(Arc<std::sync::Mutex<Vec<AccountSession>>>);
 
-impl Accounts {
-    pub(crate) fn get(&mut self, forge: Forge, api: &ApiAddress, token: Token) -> Account {
-        let wanted = Account::new(forge, api.clone(), token);
-        if let Some(known) = self.0.iter().find(|known| **known == wanted) {
-            return known.clone();
-        }
-        self.0.push(wanted.clone());
-        wanted
-    }
-}
+type AccountSession = (Account, Arc<Session>);
 
-impl Account {
-    /// An account that shares nothing with others of the same token. [`Accounts`] makes those that do.
-    pub(crate) fn new(forge: Forge, api: ApiAddress, token: Token) -> Self {
-        Self { forge, api, token, shared: Arc::default() }
-    }
-}
-
-impl PartialEq for Account {
-    fn eq(&self, other: &Self) -> bool {
-        self.forge == other.forge && self.api == other.api && self.token == other.token
-    }
-}
-
-impl Eq for Account {}
-
-impl fmt::Debug for Account {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "Account({:?}, {:?}, {:?})", self.forge, self.api, self.token)
+impl Sessions {
+    /// Accounts with the same secret get the same session, wherever they read it from. A rotated token gets a new session.
+    pub(super) fn of(&self, account: &Account) -> io::Result<Arc<Session>> {
+        let token = account.token.read()?;
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = all.iter().find(|(other, session)| other.api == account.api && session.token == token);
+        let session =
+            known.map_or_else(|| Arc::new(Session { token, ..Session::default() }), |(_, known)| Arc::clone(known));
+        all.retain(|(other, _)| other != account);
+        all.push((account.clone(), Arc::clone(&session)));
+        Ok(session)
     }
 }
 
 impl Token {
-    pub(super) fn read(&self) -> io::Result<Option<Secret>> {
+    fn read(&self) -> io::Result<Option<Secret>> {
         Ok(match self {
             Self::Anonymous => None,
             Self::Fixed(token) => Some(token.clone()),

@@ -14,7 +14,7 @@ use plimsoll_store::options::WallClock;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until};
 
-use super::account::{Account, Session};
+use super::account::{Account, Line, Sessions};
 use super::forge::Forge;
 use super::metrics::{GithubMetrics, Outcome};
 use super::response_class::{Allowance, ResponseClass};
@@ -40,6 +40,7 @@ pub(super) const API_VERSION: &str = "2022-11-28";
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) account: Arc<Account>,
+    sessions: Sessions,
     pub(crate) dialer: Dialer,
     clock: WallClock,
     metrics: Option<(Arc<GithubMetrics>, TenantId)>,
@@ -73,8 +74,8 @@ pub(crate) enum SendError {
 }
 
 impl Client {
-    pub(crate) fn new(account: Account, dialer: Dialer, clock: WallClock) -> Self {
-        Self { account: Arc::new(account), dialer, clock, metrics: None }
+    pub(crate) fn new(account: Account, sessions: Sessions, dialer: Dialer, clock: WallClock) -> Self {
+        Self { account: Arc::new(account), sessions, dialer, clock, metrics: None }
     }
 
     /// Counts the client's requests if they go to GitHub.
@@ -95,13 +96,16 @@ impl Client {
 
     /// Whether more than half of the token's rate limit is left. The other half is reserved for the lists of changes.
     pub(crate) async fn has_plenty(&self) -> bool {
-        let allowance = self.account.shared.session.lock().await.allowance;
+        let Ok(session) = self.sessions.of(&self.account) else { return false };
+        let allowance = session.line.lock().await.allowance;
         allowance.is_none_or(|Allowance { remaining, limit }| remaining > limit / 2)
     }
 
     /// Waits until the token may write its next comment, in whichever repository.
     pub(crate) async fn wait_to_comment(&self) {
-        let mut commented_at = self.account.shared.commented_at.lock().await;
+        // Without a token, the comment itself fails.
+        let Ok(session) = self.sessions.of(&self.account) else { return };
+        let mut commented_at = session.commented_at.lock().await;
         if let Some(previous) = commented_at.filter(|_| self.account.forge == Forge::Github) {
             sleep_until(previous + GITHUB_COMMENT_INTERVAL).await;
         }
@@ -117,22 +121,19 @@ impl Client {
     }
 
     async fn send_once(&self, path: String, call: Call<'_>) -> Result<Response, SendError> {
-        let mut session = self.account.shared.session.lock().await;
-        let token = self.account.token.read().map_err(SendError::TokenFile)?;
-        if session.token != token {
-            *session = Session { token, ..Session::default() };
-        }
-        if let Some(wait) = session.limit.wait() {
+        let session = self.sessions.of(&self.account).map_err(SendError::TokenFile)?;
+        let mut line = session.line.lock().await;
+        if let Some(wait) = line.limit.wait() {
             return Err(SendError::Limited(wait));
         }
-        let answer = self.exchange(&mut session, &path, call).await.map_err(|error| {
+        let answer = self.exchange(&mut line, session.token.as_ref(), &path, call).await.map_err(|error| {
             self.count(if concerns_one_request(&error) { Outcome::Failed } else { Outcome::Unanswered });
             SendError::Unanswered(error)
         })?;
-        let class = session.limit.observe(&answer, (self.clock)());
+        let class = line.limit.observe(&answer, (self.clock)());
         self.count(class.outcome());
         if let Some(allowance) = Allowance::of(&answer.headers) {
-            session.allowance = Some(allowance);
+            line.allowance = Some(allowance);
             if let Some((metrics, tenant)) = &self.metrics {
                 metrics.has_left(tenant, allowance.remaining);
             }
@@ -143,20 +144,26 @@ impl Client {
         }
     }
 
-    async fn exchange(&self, session: &mut Session, path: &str, call: Call<'_>) -> Result<Answer, Unanswered> {
-        let request = self.request(path, call, session.token.as_ref())?;
+    async fn exchange(
+        &self,
+        line: &mut Line,
+        token: Option<&Secret>,
+        path: &str,
+        call: Call<'_>,
+    ) -> Result<Answer, Unanswered> {
+        let request = self.request(path, call, token)?;
         // A write gets a new connection: if the forge had closed the idle one, the outcome would be unknown.
-        if let Some(mut idle) = session.connection.take().filter(|_| !matches!(call, Call::Write(..))) {
+        if let Some(mut idle) = line.connection.take().filter(|_| !matches!(call, Call::Write(..))) {
             let answered = idle.send(request.clone(), BODY).await;
             // If the connection breaks, the forge has most likely closed it while it was idle.
             if !matches!(answered, Err(Unanswered::Exchange(_))) {
-                session.connection = Some(idle).filter(|_| answered.is_ok());
+                line.connection = Some(idle).filter(|_| answered.is_ok());
                 return answered;
             }
         }
         let mut fresh = self.dialer.open(&self.account.api.origin()).await?;
         let answer = fresh.send(request, BODY).await?;
-        session.connection = Some(fresh);
+        line.connection = Some(fresh);
         Ok(answer)
     }
 

@@ -19,7 +19,7 @@ use super::github::discovery::Discovery;
 use super::listing::Listing;
 use super::recorder::Recorder;
 use super::topic::{Topic, TopicError};
-use crate::forge_api::account::{Account, Accounts, Token};
+use crate::forge_api::account::{Account, Token};
 use crate::forge_api::client::Client;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::poll_error::{PollError, RETRY};
@@ -96,9 +96,9 @@ pub(crate) fn pollers(
         let topics = topics.into_iter().map(|topic| Scheduled::new(topic, &client, options.path.as_str())).collect();
         add(tenant, client, Source { health, interval, topics, discovery: None });
     }
-    let mut accounts = Accounts::default();
     for (tenant, token) in &github.tokens {
-        let client = client_of(tenant, &accounts.get(Forge::Github, &github.api, Token::Fixed(token.clone())));
+        let account = Account { forge: Forge::Github, api: github.api.clone(), token: Token::Fixed(token.clone()) };
+        let client = client_of(tenant, &account);
         let health = sources.get(tenant, SourceKind::Poll, "github_repositories");
         let discovery = Some(Discovery::new(github, tenant, repositories.of(tenant)));
         add(tenant, client, Source { health, interval: github.poll, topics: Vec::new(), discovery });

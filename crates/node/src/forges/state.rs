@@ -6,7 +6,7 @@ use plimsoll_domain::id::TenantId;
 
 use super::github::GithubOptions;
 use super::options::WebhookSecrets;
-use crate::forge_api::account::Account;
+use crate::forge_api::account::{Account, Sessions};
 use crate::forge_api::client::Client;
 use crate::forge_api::metrics::GithubMetrics;
 use crate::http::app::App;
@@ -21,6 +21,7 @@ pub(crate) struct Forges {
     pub(crate) app: App,
     pub(crate) github: GithubOptions,
     pub(crate) secrets: WebhookSecrets,
+    pub(crate) sessions: Sessions,
     pub(crate) repositories: Repositories,
     pub(crate) reports: Arc<Reports>,
     pub(crate) metrics: Arc<GithubMetrics>,
@@ -28,6 +29,7 @@ pub(crate) struct Forges {
 
 impl Forges {
     pub(crate) fn client(&self, tenant: &TenantId, account: &Account, dialer: &Dialer) -> Client {
-        Client::new(account.clone(), dialer.clone(), self.app.clock.as_wall_clock()).counted(&self.metrics, tenant)
+        Client::new(account.clone(), self.sessions.clone(), dialer.clone(), self.app.clock.as_wall_clock())
+            .counted(&self.metrics, tenant)
     }
 }

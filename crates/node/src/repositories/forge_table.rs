@@ -50,7 +50,7 @@ pub(crate) fn of_repository(
     if token_file.is_none() && !comment.is_empty() {
         return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
     }
-    let account = Account::new(forge, api, token_file.map_or(Token::Anonymous, Token::File));
+    let account = Account { forge, api, token: token_file.map_or(Token::Anonymous, Token::File) };
     Ok(Some(ForgeOptions { account, path, deployments, comment, poll: settings.poll }))
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
     let forge = Forge::at(&origin)?;
     let api = ApiAddress::parse(&forge.api_at(&origin)).ok()?;
     let path = path_at(&api, queue.repository.as_deref(), &git.location)?;
-    let account = Account::new(forge, api, git.token_file.clone().map_or(Token::Anonymous, Token::File));
+    let account = Account { forge, api, token: git.token_file.clone().map_or(Token::Anonymous, Token::File) };
     Some(ForgeOptions { account, path, deployments: Vec::new(), comment: Vec::new(), poll: queue.poll })
 }
 

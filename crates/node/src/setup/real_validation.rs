@@ -10,12 +10,10 @@ use super::real_platform::listen;
 use crate::backup::restore_marks;
 use crate::config::Config;
 use crate::error::StartError;
-use crate::forge_api::account::{Account, Accounts, Token};
-use crate::forge_api::forge::Forge;
+use crate::forge_api::account::{Sessions, Token};
 use crate::http::remote_server::Dialer;
 use crate::http::secret::Secret;
 use crate::platform::system_time;
-use crate::repositories::RepositorySetup;
 use crate::repositories::real_setup::{Mirrors, repositories};
 use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
 use crate::validation::options::{QueueOptions, RunnerOptions};
@@ -29,7 +27,7 @@ impl ValidationSetup {
         let options = &config.validation;
         let mut shared = Shared {
             mirrors: Mirrors::new(&config.data_dir),
-            accounts: Accounts::default(),
+            sessions: Sessions::default(),
             dialer: Dialer::new(Arc::new(Tcp)),
         };
         shared.mirrors.remove_obsolete();
@@ -40,6 +38,7 @@ impl ValidationSetup {
                 repositories: repositories(&options.repositories, &options.queues, None).await,
                 webhooks: Vec::new(),
                 forge_secrets: options.forge_secrets.clone(),
+                forge_sessions: shared.sessions,
                 grpc: None,
             });
         }
@@ -60,9 +59,10 @@ impl ValidationSetup {
         Ok(Self {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             environments: options.environments.clone(),
-            repositories: shared.with_accounts(followed),
+            repositories: followed,
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             forge_secrets: options.forge_secrets.clone(),
+            forge_sessions: shared.sessions,
             grpc,
         })
     }
@@ -71,7 +71,7 @@ impl ValidationSetup {
 /// The resources that queues, repositories and webhooks share.
 struct Shared {
     mirrors: Mirrors,
-    accounts: Accounts,
+    sessions: Sessions,
     dialer: Dialer,
 }
 
@@ -86,20 +86,15 @@ impl Shared {
             RunnerOptions::Fake => Some(Arc::new(FakeRunner::new(Arc::new(system_time)))),
             RunnerOptions::GithubActions(options) => {
                 check_secret_file(setting("runner: token_file"), &options.token_file)?;
-                let account = self.accounts.get(Forge::Github, &options.api, Token::File(options.token_file.clone()));
-                Some(Arc::new(GithubActions::new(options.clone(), account, self.dialer.clone(), Arc::new(system_time))))
+                Some(Arc::new(GithubActions::new(
+                    options.clone(),
+                    self.sessions.clone(),
+                    self.dialer.clone(),
+                    Arc::new(system_time),
+                )))
             }
         };
         Ok(QueueSetup::new(settings.clone(), self.mirrors.open(&settings.tenant, git), runner))
-    }
-
-    /// Repositories and runners with the same token file get one account, and so one rate limit.
-    fn with_accounts(&mut self, mut repositories: Vec<RepositorySetup>) -> Vec<RepositorySetup> {
-        for options in repositories.iter_mut().filter_map(|repository| repository.settings.forge.as_mut()) {
-            let Account { forge, api, token, .. } = &options.account;
-            options.account = self.accounts.get(*forge, api, token.clone());
-        }
-        repositories
     }
 
     /// The queue in a drill: it can be read, and nothing polls, builds or promotes it.

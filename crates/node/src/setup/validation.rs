@@ -6,6 +6,7 @@ use std::sync::Arc;
 use plimsoll_cluster::net::Listener;
 
 use crate::environments::settings::ConfiguredEnvironments;
+use crate::forge_api::account::Sessions;
 use crate::forges::options::WebhookSecrets;
 use crate::repositories::RepositorySetup;
 use crate::validation::QueueSetup;
@@ -22,6 +23,8 @@ pub struct ValidationSetup {
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     pub(crate) forge_secrets: WebhookSecrets,
+    /// The runners of the queues have them too.
+    pub(crate) forge_sessions: Sessions,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,
 }

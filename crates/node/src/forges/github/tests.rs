@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use self::github::{Github, TOKEN};
 use self::ledger::Ledger;
 use super::{ApiAddress, GithubOptions, repositories, tokens};
-use crate::forge_api::account::Account;
+use crate::forge_api::account::{Account, Sessions};
 use crate::forge_api::client::Client;
 use crate::forge_api::forge::Forge;
 use crate::forges::poller::pollers;
@@ -59,7 +59,7 @@ fn start_at(
         QueueSetup::new(settings, Arc::new(FakeRepository::default()), None)
     };
     let queues = Queues::new(of_queues.iter().map(queue).collect(), &ledger.consensus, None, &watch::channel(false).1);
-    spawn_pollers(github, way, ledger, &Repositories::of_queues(&queues), &options)
+    spawn_pollers(github, way, ledger, &Repositories::of_queues(&queues), &options, &Sessions::default())
 }
 
 fn spawn_pollers(
@@ -68,10 +68,12 @@ fn spawn_pollers(
     ledger: &Ledger,
     repositories: &Repositories,
     options: &GithubOptions,
+    sessions: &Sessions,
 ) -> Sources {
     let sources = Sources::default();
-    let client_of =
-        |_: &_, account: &Account| Client::new(account.clone(), Dialer::new(Arc::clone(way)), github.clock());
+    let client_of = |_: &_, account: &Account| {
+        Client::new(account.clone(), sessions.clone(), Dialer::new(Arc::clone(way)), github.clock())
+    };
     for poller in pollers(&ledger.consensus, &github.clock(), repositories, options, &sources, client_of) {
         tokio::spawn(async move { poller.run().await });
     }

@@ -28,9 +28,10 @@ use serde_json::json;
 use self::artifact::ArtifactPage;
 use self::client::{Client, parse, successful};
 use self::resources::{Dispatched, Job, JobPage, RunPage, WorkflowRun};
-use crate::forge_api::account::Account;
+use crate::forge_api::account::{Account, Sessions, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::client::{Call, error_message};
+use crate::forge_api::forge::Forge;
 use crate::http::remote_server::{Dialer, Keep};
 use crate::validation::runner::{Build, RunStatus, Runner, RunnerError};
 
@@ -82,8 +83,10 @@ struct PolledRun {
 
 impl GithubActions {
     /// `account` is that of the options' API and token file.
-    pub(crate) fn new(options: ActionsOptions, account: Account, dialer: Dialer, clock: WallClock) -> Self {
-        let client = Client::new(account, dialer, Arc::clone(&clock));
+    pub(crate) fn new(options: ActionsOptions, sessions: Sessions, dialer: Dialer, clock: WallClock) -> Self {
+        let token = Token::File(options.token_file.clone());
+        let account = Account { forge: Forge::Github, api: options.api.clone(), token };
+        let client = Client::new(account, sessions, dialer, Arc::clone(&clock));
         Self { options, client, clock, polled: Mutex::default() }
     }
 

@@ -1,12 +1,14 @@
 //! The poller, the comments and the runner of a configuration with one token file.
 
 use std::net::TcpListener;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::StatusCode;
 use plimsoll_domain::ledger::validation::{Label, Run};
 use tempfile::NamedTempFile;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::github::{Github, TOKEN};
@@ -17,11 +19,11 @@ use crate::forge_api::client::{Call, Client};
 use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::comments::Comments;
-use crate::forges::github::GithubOptions;
+use crate::forges::github::{GithubOptions, repositories, tokens};
 use crate::http::remote_server::Dialer;
 use crate::repositories::all::Repositories;
 use crate::validation::queues::Queues;
-use crate::validation::{RunnerError, ValidationSetup};
+use crate::validation::{QueueSettings, QueueSetup, RunnerError, ValidationSetup};
 
 /// `acme/web` is polled, `acme/api` gets comments, and a queue builds with GitHub Actions.
 struct Team {
@@ -64,7 +66,7 @@ impl Team {
 
     fn client(&self, repository: usize) -> Client {
         let dialer = Dialer::new(self.github.connector());
-        Client::new(self.options(repository).account, dialer, self.github.clock())
+        Client::new(self.options(repository).account, self.setup.forge_sessions.clone(), dialer, self.github.clock())
     }
 }
 
@@ -74,8 +76,8 @@ async fn comments_and_builds_respect_the_pause_of_the_poller() {
     let Team { github, setup, .. } = &team;
     let ledger = Ledger::leading(github.clock()).await;
     github.world().failing = Some(StatusCode::TOO_MANY_REQUESTS);
-    let repositories = Repositories::new(&setup.repositories, &Queues::default());
-    spawn_pollers(github, &github.connector(), &ledger, &repositories, &GithubOptions::default());
+    let followed = Repositories::new(&setup.repositories, &Queues::default());
+    spawn_pollers(github, &github.connector(), &ledger, &followed, &GithubOptions::default(), &setup.forge_sessions);
     seconds(10).await;
     assert_eq!(github.take_asked(), [(429, LIST.to_owned())]);
 
@@ -104,4 +106,38 @@ async fn comments_with_one_token_are_a_second_apart_across_repositories() {
     let begun = Instant::now();
     join_all(clients.iter().map(Client::wait_to_comment)).await;
     assert_eq!(begun.elapsed(), Duration::from_secs(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_of_github_tokens_shares_its_pause_with_a_file_that_has_the_same_secret() {
+    let team = Team::new().await;
+    let Team { github, setup, .. } = &team;
+    let ledger = Ledger::leading(github.clock()).await;
+    github.world().failing = Some(StatusCode::TOO_MANY_REQUESTS);
+    let options = GithubOptions {
+        api: team.options(0).account.api,
+        tokens: tokens(&format!("acme:{TOKEN}")).unwrap(),
+        repositories: repositories("acme:acme/*").unwrap(),
+        ..GithubOptions::default()
+    };
+    let queue = QueueSetup::new(
+        QueueSettings { repository: Some("acme/web".to_owned()), ..setup.queues[0].settings.clone() },
+        Arc::clone(&setup.queues[0].source),
+        None,
+    );
+    let queues = Queues::new(vec![queue], &ledger.consensus, None, &watch::channel(false).1);
+    spawn_pollers(
+        github,
+        &github.connector(),
+        &ledger,
+        &Repositories::of_queues(&queues),
+        &options,
+        &setup.forge_sessions,
+    );
+    seconds(10).await;
+    assert_eq!(github.take_asked().len(), 1);
+
+    let signed_in = Comments::new(team.options(1), team.client(1)).sign_in().await;
+    assert!(matches!(signed_in, Err(PollError::Limited(_))));
+    assert_eq!(github.take_asked(), []);
 }

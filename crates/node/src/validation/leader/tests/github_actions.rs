@@ -19,9 +19,8 @@ use tokio::time::sleep;
 use super::fake_github::{API, Fault, GREEN, Github, Script, error, html_url};
 use super::node::{Node, SECOND, clock, until};
 use super::server::{Reply, Server};
-use crate::forge_api::account::{Account, Token};
+use crate::forge_api::account::Sessions;
 use crate::forge_api::address::ApiAddress;
-use crate::forge_api::forge::Forge;
 use crate::http::remote_server::Dialer;
 use crate::validation::runners::github_actions::{ActionsOptions, GithubActions};
 use crate::validation::{Build, RunnerError};
@@ -53,9 +52,8 @@ impl Setup {
             reference: "main".to_owned(),
             poll: 5 * SECOND,
         };
-        let account = Account::new(Forge::Github, options.api.clone(), Token::File(options.token_file.clone()));
         let dialer = Dialer::new(github.connector());
-        let runner = GithubActions::new(options, account, dialer, Arc::clone(&clock));
+        let runner = GithubActions::new(options, Sessions::default(), dialer, Arc::clone(&clock));
         let mut node = Node::start(clock, Some(Arc::new(runner)), deadline).await;
         node.lead(&[]).await;
         Self { node, github, token_file }

@@ -6,7 +6,7 @@ use plimsoll_domain::ledger::validation::Label;
 use plimsoll_store::options::WallClock;
 use serde::de::DeserializeOwned;
 
-use crate::forge_api::account::Account;
+use crate::forge_api::account::{Account, Sessions};
 use crate::forge_api::client::{self, Call, SendError, error_message, location};
 use crate::forge_api::link_header;
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered, Url};
@@ -15,8 +15,8 @@ use crate::validation::runner::RunnerError;
 pub(super) struct Client(client::Client);
 
 impl Client {
-    pub(super) fn new(account: Account, dialer: Dialer, clock: WallClock) -> Self {
-        Self(client::Client::new(account, dialer, clock))
+    pub(super) fn new(account: Account, sessions: Sessions, dialer: Dialer, clock: WallClock) -> Self {
+        Self(client::Client::new(account, sessions, dialer, clock))
     }
 
     /// Of all statuses, only that of a rate limit is an error.
