@@ -12,6 +12,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::peer::HAS_REPORTS;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::github::GithubOptions;
@@ -41,6 +42,8 @@ pub(crate) struct Poller {
     tenant: TenantId,
     client: Client,
     sources: Vec<Source>,
+    /// Counts the errors of the token or the connection since the forge has last answered.
+    back_off: BackOff,
 }
 
 /// A line of `plimsoll status`: a connected repository, or all of a tenant's `github_repositories`.
@@ -83,6 +86,7 @@ pub(crate) fn pollers(
                 tenant: tenant.clone(),
                 client,
                 sources: vec![source],
+                back_off: RETRY,
             }),
         }
     };
@@ -109,29 +113,39 @@ pub(crate) fn pollers(
 impl Poller {
     /// Runs for ever.
     pub(crate) async fn run(&self) {
-        while_leading(&self.ledger, || self.clone().poll()).await;
+        // A leader that loses its quorum for a moment keeps its entity tags and pauses. A round that is cut short may have stored a tag
+        // whose changes are not recorded yet, so the state is here only between rounds.
+        let between_rounds = Mutex::new(None);
+        while_leading(&self.ledger, || async {
+            let term = self.ledger.term();
+            loop {
+                let kept = between_rounds.lock().await.take().filter(|(kept_in, _)| *kept_in == term);
+                let mut poller = kept.map_or_else(|| self.clone(), |(_, poller)| poller);
+                let Some(due) = poller.poll().await else { return };
+                *between_rounds.lock().await = Some((term, poller));
+                sleep_until(due).await;
+            }
+        })
+        .await;
     }
 
-    async fn poll(mut self) {
-        let mut back_off = RETRY;
-        loop {
-            let pause = if self.awaits_upgrade() {
-                self.sources.iter().for_each(|source| source.health.failed(SubmitError::UpgradeNeeded));
-                NOT_READY_PAUSE
-            } else if let Err(error) = self.round().await {
-                self.sources.iter().for_each(|source| source.health.failed(&error));
-                match (error, &self.client.account.token) {
-                    (PollError::Limited(wait), _) => wait,
-                    (PollError::Refused, Token::Fixed(_)) => REFUSED_PAUSE,
-                    _ => back_off.failed(),
-                }
-            } else {
-                back_off.reset();
-                Duration::ZERO
-            };
-            let Some(due) = self.sources.iter().filter_map(Source::due).min() else { return };
-            sleep_until(due.max(Instant::now() + pause)).await;
-        }
+    /// Polls what is due. Returns when to poll next; `None` if nothing is left to poll.
+    async fn poll(&mut self) -> Option<Instant> {
+        let pause = if self.awaits_upgrade() {
+            self.sources.iter().for_each(|source| source.health.failed(SubmitError::UpgradeNeeded));
+            NOT_READY_PAUSE
+        } else if let Err(error) = self.round().await {
+            self.sources.iter().for_each(|source| source.health.failed(&error));
+            match (error, &self.client.account.token) {
+                (PollError::Limited(wait), _) => wait,
+                (PollError::Refused, Token::Fixed(_)) => REFUSED_PAUSE,
+                _ => self.back_off.failed(),
+            }
+        } else {
+            Duration::ZERO
+        };
+        let due = self.sources.iter().filter_map(Source::due).min()?;
+        Some(due.max(Instant::now() + pause))
     }
 
     /// Members of an earlier release know the states of pull requests, but not the reports of connected repositories.
@@ -147,7 +161,7 @@ impl Poller {
         for source in &mut self.sources {
             if source.due().is_some_and(|due| due <= Instant::now()) {
                 source.discover(&self.client, &recorder).await;
-                source.poll(&recorder).await?;
+                source.poll(&recorder, &mut self.back_off).await?;
                 match source.topics.iter().find_map(|scheduled| scheduled.error.as_ref()) {
                     Some(error) => source.health.failed(error),
                     None => source.health.delivered((self.clock)()),
@@ -179,13 +193,14 @@ impl Source {
         self.topics.retain(|scheduled| matches!(&scheduled.topic, Topic::Listed(poll) if discovery.keeps(poll)));
     }
 
-    async fn poll(&mut self, recorder: &Recorder<'_>) -> Result<(), PollError> {
+    async fn poll(&mut self, recorder: &Recorder<'_>, back_off: &mut BackOff) -> Result<(), PollError> {
         self.topics.sort_by_key(|scheduled| scheduled.due);
         for scheduled in self.topics.iter_mut().take_while(|scheduled| scheduled.due <= Instant::now()) {
             let polled = scheduled.poll(recorder, self.interval).await;
             // After an error of the token, the topic is due as soon as the poller continues.
             scheduled.due = Instant::now();
             scheduled.due += polled?;
+            back_off.reset();
         }
         Ok(())
     }
@@ -209,10 +224,13 @@ impl Scheduled {
             Err(error) => {
                 let text = format!("cannot poll the {}: {error}", self.topic);
                 // The status shows only one error for all of `github_repositories`.
-                if self.error.is_none() && matches!(self.topic, Topic::Listed(_)) {
+                if self.back_off.failures() == 0 && matches!(self.topic, Topic::Listed(_)) {
                     tracing::warn!(tenant = %recorder.tenant, error = text, "a listed repository fails");
                 }
-                self.error = Some(text);
+                // Any writer can name `acme/wbe` in a directive. That must not alert the operator, who has listed `acme/*`.
+                let may_be_typo = matches!(&self.topic, Topic::Listed(poll) if !poll.is_configured);
+                self.error =
+                    Some(text).filter(|_| !(may_be_typo && matches!(error, TopicError::Forge(PollError::Absent))));
                 Ok(self.topic.pause_after(&error, self.back_off.failed(), interval))
             }
         }

@@ -68,7 +68,9 @@ impl Discovery {
         for repository in listed {
             if self.needed_at.insert(repository.clone(), Instant::now()).is_none() {
                 let scope = if self.followed.contains(&repository) { Scope::AllMerges } else { Scope::Directives };
-                new.push(RepositoryPoll::new(repository, self.web.clone(), scope));
+                let is_configured =
+                    scope == Scope::AllMerges || self.listed.iter().any(|listed| listed.name(&repository));
+                new.push(RepositoryPoll::new(repository, self.web.clone(), scope, is_configured));
             }
         }
         self.needed_at.retain(|_, needed_at| needed_at.elapsed() < KEPT_FOR);

@@ -53,6 +53,11 @@ impl ListedRepositories {
         Some(Self { owner, name: Some(name).filter(|name| name != "*") })
     }
 
+    /// Whether the entry lists a repository by its name, without `*`.
+    pub(super) fn name(&self, repository: &Repository) -> bool {
+        self.name.is_some() && self.contain(repository)
+    }
+
     /// Whether the entry lists a repository.
     pub(super) fn contain(&self, repository: &Repository) -> bool {
         let parts = repository.0.split_once('/');

@@ -34,6 +34,8 @@ pub(super) enum Scope {
 #[derive(Clone)]
 pub(crate) struct RepositoryPoll {
     pub(crate) repository: Repository,
+    /// Whether the configuration names the repository, and not only its owner.
+    pub(crate) is_configured: bool,
     /// The prefix of the URLs of pull requests.
     web: String,
     scope: Scope,
@@ -48,8 +50,17 @@ pub(crate) struct RepositoryPoll {
 }
 
 impl RepositoryPoll {
-    pub(super) const fn new(repository: Repository, web: String, scope: Scope) -> Self {
-        Self { repository, web, scope, tag: None, seen: None, confirmed: BTreeSet::new(), has_warned: false }
+    pub(super) const fn new(repository: Repository, web: String, scope: Scope, is_configured: bool) -> Self {
+        Self {
+            repository,
+            is_configured,
+            web,
+            scope,
+            tag: None,
+            seen: None,
+            confirmed: BTreeSet::new(),
+            has_warned: false,
+        }
     }
 
     pub(in crate::forges) async fn poll(

@@ -426,6 +426,28 @@ async fn a_failed_poll_shows_in_the_status_until_a_poll_succeeds() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_repository_that_never_answers_does_not_slow_down_the_others() {
+    let (github, ledger) = begin().await;
+    github.set("/repos/acme/web", 1, "open", 1);
+    github.world().silent = Some("/acme/api/");
+    start(&github, &ledger, &["acme/api", "acme/web"]);
+    seconds(3_600).await;
+    github.take_asked();
+    seconds(3_600).await;
+    let polls = github.take_asked().iter().filter(|(_, path)| path.contains("/acme/web/")).count();
+    assert!(polls >= 20, "{polls} polls in an hour");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_typo_in_the_repository_of_a_directive_does_not_fail_the_source() {
+    let (github, ledger) = begin().await;
+    ledger.name("acme/wbe", [1]).await;
+    let sources = first_look(&github, &ledger).await;
+    assert_eq!(github.take_asked()[0].0, 404);
+    assert_eq!(sources.status(Some(&ledger.consensus))[0].error, None);
+}
+
 /// GitHub takes 5,000 requests an hour with a token.
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_open_pull_requests_are_within_the_limit() {

@@ -47,6 +47,8 @@ pub(super) struct World {
     pub(super) is_down: bool,
     /// How long each answer takes.
     pub(super) delay: Duration,
+    /// Requests whose path contains this are never answered.
+    pub(super) silent: Option<&'static str>,
     /// The requests that have come.
     pub(super) asked: Vec<Asked>,
 }
@@ -86,6 +88,7 @@ impl Github {
             names_itself: None,
             is_down: false,
             delay: Duration::ZERO,
+            silent: None,
             asked: Vec::new(),
         };
         Self { begun: Instant::now(), authority: authority.to_owned(), world: Arc::new(Mutex::new(world)) }
@@ -133,7 +136,8 @@ impl Github {
         let github = self.clone();
         let service = service_fn(move |request: Request<hyper::body::Incoming>| {
             let answer = github.answer(request.uri(), request.headers());
-            let delay = github.world().delay;
+            let is_silent = github.world().silent.is_some_and(|part| request.uri().path().contains(part));
+            let delay = if is_silent { Duration::from_secs(86_400) } else { github.world().delay };
             async move {
                 if !delay.is_zero() {
                     sleep(delay).await;
