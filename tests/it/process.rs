@@ -110,7 +110,7 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
             if !is_served {
                 let answer = node.send(&method.to_uppercase(), &path.replace(['{', '}', '*'], ""), &[], b"");
                 assert_eq!(answer.status, 503, "{method} {path}: {answer:?}");
-                assert!(method == "head" || answer.body.contains("--only projections"), "{method} {path}: {answer:?}");
+                assert!(method == "head" || answer.text.contains("--only projections"), "{method} {path}: {answer:?}");
             }
         }
     }

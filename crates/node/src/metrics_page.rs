@@ -1,9 +1,11 @@
 //! `GET /metrics`: the metrics of the kernel and of each product.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
+use futures_util::FutureExt as _;
 use http::{HeaderMap, header};
 use plimsoll_wire::problem::Problem;
 use utoipa_axum::router::OpenApiRouter;
@@ -15,7 +17,6 @@ use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::mounted::Mounted;
 use crate::products::Products;
-use crate::repositories::fetching::REPOSITORIES;
 use crate::{reports, repositories, whereabouts};
 
 /// The media type of Prometheus' text format.
@@ -55,9 +56,18 @@ async fn render(app: &App, products: &Products) -> String {
     if let Some(cluster) = &app.cluster {
         member_metrics::render(cluster, &mut text);
     }
-    if app.runs_only_projections {
-        return text;
+    if !app.runs_only_projections {
+        // These compare histories, for example. A panic there must not blind the alerts of the projection store.
+        match AssertUnwindSafe(render_other_products(app, products)).catch_unwind().await {
+            Ok(others) => text.push_str(&others),
+            Err(_) => app.health.count_panic("metrics"),
+        }
     }
+    text
+}
+
+async fn render_other_products(app: &App, products: &Products) -> String {
+    let mut text = String::new();
     ledger_metrics::render(app.ledger.as_ref(), &mut text);
     last_backup::render_metrics(app, &mut text);
     products.packages.render_metrics(&mut text);
@@ -65,9 +75,6 @@ async fn render(app: &App, products: &Products) -> String {
     repositories::metrics::render(&products.repositories, &mut text);
     reports::metrics::render(app, &products.reports, &mut text);
     products.forges.metrics.render(&mut text);
-    // These compare histories. A bug that has brought the repositories down must not also take the page that reports it.
-    if app.require(&[REPOSITORIES]).is_ok() {
-        whereabouts::metrics::render(app, &products.whereabouts, &mut text).await;
-    }
+    whereabouts::metrics::render(app, &products.whereabouts, &mut text).await;
     text
 }

@@ -1,7 +1,7 @@
 //! Mounts the routes of all products, and makes the API of a node from them.
 //!
 //! A handler authorizes first, reads the request second, and looks at the store last. So a client without a token learns nothing about
-//! the data.
+//! the data. Only the 503 of a product that is down comes earlier, which `/readyz` shows to anybody.
 
 mod docs;
 mod openapi;

@@ -80,7 +80,7 @@ fn a_cluster_with_only_projections_needs_no_ledger() {
         until("it is ready, without trouble", || {
             cluster.get(number, "/readyz") == json!({"ready": true, "reason": null})
         });
-        let metrics = ask(&cluster, number, ("GET", "/metrics"), &[], &Value::Null).body;
+        let metrics = ask(&cluster, number, ("GET", "/metrics"), &[], &Value::Null).text;
         // The alerts about the ledger and its backups need these.
         assert!(!metrics.contains("plimsoll_ledger_") && !metrics.contains("plimsoll_backup_"), "{metrics}");
         assert!(!cluster.data(number).join("ledger").exists() && !cluster.data(number).join("blobs").exists());

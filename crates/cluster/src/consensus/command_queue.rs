@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::ledger::Command;
 use plimsoll_wire::peer::ledger::Decided;
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Mutex, MutexGuard, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 /// The capacity of a queue, in commands.
@@ -21,7 +21,7 @@ pub(super) const EVENT_BYTES: usize = 512;
 pub(super) struct CommandQueue {
     sender: mpsc::Sender<Request>,
     /// The task that drains the queue holds the lock. The queue outlives a panic of that task.
-    pub(super) receiver: Mutex<mpsc::Receiver<Request>>,
+    receiver: Mutex<mpsc::Receiver<Request>>,
 }
 
 impl CommandQueue {
@@ -30,10 +30,19 @@ impl CommandQueue {
         Self { sender, receiver: Mutex::new(receiver) }
     }
 
-    /// Enqueues a command and waits for its decision. A full queue rejects it at once.
+    /// Makes the caller the task that drains the queue. It rejects what a failed task has left: those callers may have given up long ago,
+    /// and a retry of the command that caused the panic may be among them.
+    pub(super) async fn take_over(&self) -> MutexGuard<'_, mpsc::Receiver<Request>> {
+        let mut receiver = self.receiver.lock().await;
+        reject(std::iter::from_fn(|| receiver.try_recv().ok()));
+        receiver
+    }
+
+    /// Enqueues a command and waits for its decision. A queue that is full, or that no task drains, rejects it at once.
     pub(super) async fn submit(&self, command: Command, sender: NodeId, since: Instant, deadline: Instant) -> Decided {
         let (reply, decided) = oneshot::channel();
-        if self.sender.try_send(Request { command, sender, since, reply }).is_err() {
+        if self.receiver.try_lock().is_ok() || self.sender.try_send(Request { command, sender, since, reply }).is_err()
+        {
             return Decided::NotTaken;
         }
         timeout_at(deadline, decided).await.ok().and_then(Result::ok).unwrap_or(Decided::Unknown)

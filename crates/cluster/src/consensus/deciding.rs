@@ -65,7 +65,7 @@ impl ReadOnly {
 
 /// Decides the queued commands while this node is the leader, and rejects them otherwise.
 pub(super) async fn run(shared: Arc<Shared>) {
-    let queue = &mut *shared.to_decide.receiver.lock().await;
+    let queue = &mut *shared.to_decide.take_over().await;
     let mut decider = Decider { shared: &shared, queue, backlog: VecDeque::new(), decided_here: BTreeSet::new() };
     loop {
         if decider.backlog.is_empty() {

@@ -14,7 +14,7 @@ use super::peers::Unanswered;
 use super::shared::Shared;
 
 pub(super) async fn run(shared: Arc<Shared>) {
-    let mut queue = shared.to_forward.receiver.lock().await;
+    let mut queue = shared.to_forward.take_over().await;
     let mut backlog = VecDeque::new();
     let mut in_flight = FuturesUnordered::new();
     loop {

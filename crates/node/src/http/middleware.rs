@@ -35,6 +35,7 @@ use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
 use super::idle_connections::Activity;
+use super::ledger::LEDGER;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
 use super::{cors, handing_on, probes, unread_body};
@@ -204,10 +205,11 @@ impl Api {
         }
     }
 
-    /// Answers the requests that other members hand on, until they stop. A node whose own disk is full declines them.
+    /// Answers the requests that other members hand on, until they stop. A node whose disk is full, or whose ledger is down, declines them.
     pub(crate) async fn serve_handed_on(self, mut requests: mpsc::Receiver<HandedOn>) {
         let answer = async |HandedOn { request, mut reply }: HandedOn| {
-            if handing_on::is_needed(&self.observer.app) || self.observer.app.ledger.is_none() {
+            let app = &self.observer.app;
+            if handing_on::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
                 return drop(reply.send(None));
             }
             let answering = async {

@@ -41,6 +41,12 @@ struct Fetcher {
 
 impl Fetcher {
     async fn run(self) {
+        // A fetch that has begun and not ended has panicked. Until the next one ends, answers have to say that they may be stale.
+        self.followed.schedule.send_modify(|schedule| {
+            if schedule.started > schedule.finished {
+                schedule.finish(Err("the last fetch has panicked: see the log".to_owned()), None, Instant::now());
+            }
+        });
         let watchers: Vec<_> = self.followed.queues.iter().map(|queue| self.watch(queue)).collect();
         let rounds = async {
             // After a panic, the stored commits may be ahead of the published history. So a run reads all of them again.

@@ -25,6 +25,11 @@ impl Health {
         self.lock().entry(product).or_default();
     }
 
+    /// Counts a panic that takes nothing down.
+    pub(crate) fn count_panic(&self, product: Product) {
+        self.lock().entry(product).or_default().total += 1;
+    }
+
     pub(super) fn task_failed(&self, product: Product) {
         let mut products = self.lock();
         let failures = products.entry(product).or_default();

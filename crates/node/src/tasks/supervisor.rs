@@ -7,7 +7,9 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use plimsoll_domain::back_off::BackOff;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -24,6 +26,8 @@ pub(crate) struct Supervisor {
     tasks: JoinSet<()>,
     pub(crate) health: Arc<Health>,
     has_panicked: bool,
+    /// Each run of a supervised task holds a receiver.
+    runs: watch::Sender<()>,
     /// Each supervised task, with a way to make it panic.
     #[cfg(test)]
     pub(crate) faults: Vec<(Product, Arc<tokio::sync::Notify>)>,
@@ -45,7 +49,11 @@ impl Supervisor {
         #[cfg(test)]
         let task = tests::with_fault(self, product, task);
         self.health.register(product);
-        let start = move || JoinSet::from_iter([task(state.clone())]);
+        let running = self.runs.subscribe();
+        let start = move || {
+            let running = running.clone();
+            JoinSet::from_iter([task(state.clone()).map(|()| drop(running))])
+        };
         self.tasks.spawn(restart_after_panics(Arc::clone(&self.health), product, Box::new(start)));
     }
 
@@ -67,6 +75,7 @@ impl Supervisor {
     /// Ends the tasks, and waits for that.
     pub(crate) async fn stop(mut self) {
         self.tasks.shutdown().await;
+        self.runs.closed().await;
     }
 }
 
@@ -96,7 +105,6 @@ async fn restart_after_panics(health: Arc<Health>, product: Product, start: Box<
 mod tests {
     use std::sync::Mutex;
 
-    use futures_util::FutureExt as _;
     use futures_util::future::BoxFuture;
     use tokio::sync::Notify;
     use tokio::time::timeout;

@@ -1,6 +1,6 @@
 //! What a queue needs of the mirror: the line of one branch, and promotions.
 //!
-//! A queue fetches only its own branch. So it works while no task follows the repository, and while another ref cannot be fetched.
+//! A queue fetches only its own branch. So it works while no task follows the repository, and between the retries of a fetch that fails for another ref.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
