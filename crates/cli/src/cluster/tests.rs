@@ -12,11 +12,12 @@ async fn a_status_is_a_table_and_a_summary_and_for_programs_the_body() {
     let node = FakeNode::new();
     let run = node.run(&["status"]).await;
     let lines: Vec<&str> = run.answers.lines().collect();
-    assert_eq!((run.exit, lines.len()), (Exit::Done, 7), "{lines:?}");
+    assert_eq!((run.exit, lines.len()), (Exit::Done, 8), "{lines:?}");
     assert!(lines[1].starts_with("00c0ffee00c0ffee  eu      ready  this node"), "{lines:?}");
     assert!(lines[2].ends_with("equal") && lines[3].ends_with("unknown"), "{lines:?}");
     assert_eq!(lines[5], "3 members of the cluster c, with problems:");
     assert_eq!(lines[6], "  00000000000000d0 in us is down; has not reported its data yet");
+    assert_eq!(lines[7], "this node runs without the ledger: it has --only projections, or its log says why");
     let run = node.run(&["status", "--output", "json"]).await;
     let status: Value = serde_json::from_str(&run.answers).unwrap();
     assert_eq!((&status["digest"], &status["members"][1]["digest"]), (&json!("d"), &Value::Null));

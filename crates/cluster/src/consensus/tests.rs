@@ -20,6 +20,7 @@ use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, enco
 use plimsoll_wire::peer::{EXTENDS_LEDGER, Frames, HAS_LEDGER, NEWEST};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 mod disks;

@@ -57,11 +57,11 @@ async fn a_leader_whose_task_has_panicked_steps_down_and_may_lead_again_after_it
     let mut failed = leading.remove(0);
     assert!(timeout(PATIENCE, failed.tasks.join_next()).await.is_err());
     net.0.lock().unwrap().broken_clock = Some(failed.id);
-    assert!(others[0].put("spec", "text").await.is_err());
+    // The command is sent again, and the next leader decides it.
+    others[0].put("spec", "text").await.unwrap();
     assert!(timeout(PATIENCE, failed.tasks.join_next()).await.unwrap().unwrap().unwrap_err().is_panic());
     net.0.lock().unwrap().broken_clock = None;
-    until("another node leads", || others.iter().any(Node::leads)).await;
-    others[0].put("spec", "text").await.unwrap();
+    assert!(others.iter().any(Node::leads));
     assert!(!failed.consensus.shared.may_lead());
 
     failed.tasks.spawn(failed.consensus.clone().run(ConsensusTask::Deciding));
