@@ -2,7 +2,8 @@
 //!
 //! Types here mirror the types of `domain` on purpose: a type of `domain` may change its shape with a rule, a type of this crate may
 //! not, as disks, peers and clients have its bytes. Conversions between the two are written by hand and are total in one direction,
-//! fallible in the other: input is parsed.
+//! fallible in the other: input is parsed. A type of this crate needs no second mirror: it derives its format, and `compact` has the bytes
+//! of the ids and names in it.
 //!
 //! - [`backup`]: what a backup consists of.
 //! - [`canonical`]: values that have one form in bytes.
@@ -15,6 +16,7 @@
 
 pub mod backup;
 pub mod canonical;
+mod compact;
 #[deny(missing_docs)]
 pub mod http;
 pub mod manifest;

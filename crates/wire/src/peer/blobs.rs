@@ -14,52 +14,45 @@ use plimsoll_domain::ledger::{Digest, Sequence};
 use serde::{Deserialize, Serialize};
 
 use super::{FRAME_BYTES_MAX, FrameError, decode, encode};
+use crate::compact;
 
 /// From this version of the protocol on nodes speak of blobs.
 const SCHEMA: u8 = 6;
 
 /// Bytes that a node asks for.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WantedBlob {
+    #[serde(with = "compact")]
     pub tenant: TenantId,
+    #[serde(with = "compact")]
     pub digest: Digest,
 }
 
 /// Bytes that a node is to keep.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfferedBlob {
+    #[serde(with = "compact")]
     pub tenant: TenantId,
+    #[serde(with = "compact")]
     pub digest: Digest,
     /// In bytes.
     pub size: u64,
 }
 
-#[derive(Serialize, Deserialize)]
-struct WantedV6(String, [u8; 32]);
-
-#[derive(Serialize, Deserialize)]
-struct OfferedV6(String, [u8; 32], u64);
-
-fn tenant_of(tenant: String) -> Result<TenantId, FrameError> {
-    TenantId::parse(tenant).map_err(FrameError::text("tenant"))
-}
-
 pub fn encode_wanted_blob(wanted: &WantedBlob) -> Vec<u8> {
-    encode(SCHEMA, &WantedV6(wanted.tenant.to_string(), *wanted.digest.bytes()))
+    encode(SCHEMA, wanted)
 }
 
 pub fn decode_wanted_blob(frame: &[u8]) -> Result<WantedBlob, FrameError> {
-    let WantedV6(tenant, digest) = decode(SCHEMA, frame)?;
-    Ok(WantedBlob { tenant: tenant_of(tenant)?, digest: Digest::new(digest) })
+    decode(SCHEMA, frame)
 }
 
 pub fn encode_offered_blob(offered: &OfferedBlob) -> Vec<u8> {
-    encode(SCHEMA, &OfferedV6(offered.tenant.to_string(), *offered.digest.bytes(), offered.size))
+    encode(SCHEMA, offered)
 }
 
 pub fn decode_offered_blob(frame: &[u8]) -> Result<OfferedBlob, FrameError> {
-    let OfferedV6(tenant, digest, size) = decode(SCHEMA, frame)?;
-    Ok(OfferedBlob { tenant: tenant_of(tenant)?, digest: Digest::new(digest), size })
+    decode(SCHEMA, frame)
 }
 
 /// Writes the answer of a node that stores a blob.

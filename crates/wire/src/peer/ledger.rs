@@ -7,10 +7,10 @@
 mod backlog;
 mod command;
 mod decided;
-mod encoding;
 mod messages;
 
 pub use self::backlog::{decode_backlog_bounds, decode_kept_command, encode_backlog_bounds, encode_kept_command};
 pub use self::decided::Decided;
-pub use self::encoding::{decode_answer, decode_question, encode_answer, encode_question};
-pub use self::messages::{Answer, LeaseCall, Question, Reached, known_since};
+pub use self::messages::{
+    Answer, LeaseCall, Question, Reached, decode_answer, decode_question, encode_answer, encode_question, known_since,
+};

@@ -16,11 +16,11 @@ pub(crate) mod validation;
 
 use std::borrow::Cow;
 
-use plimsoll_domain::ledger::{Actor, CommandId, Digest, IdempotencyKey};
+use plimsoll_domain::ledger::{Actor, CommandId, Digest, IdempotencyKey, Origin};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use super::RecordError;
+use crate::compact;
 
 pub use entry::{Entry, TextPart, decode_entry, encode_entry};
 pub use event::{RecordedEvent, decode_event, encode_event};
@@ -29,7 +29,6 @@ pub use log::{
     decode_former, decode_log_entry, decode_log_place, decode_seat, encode_applied, encode_ballot, encode_former,
     encode_log_entry, encode_log_place, encode_seat, row_hash,
 };
-pub(crate) use log::{BallotV1, FormerV1, LogEntryV1, PlaceV1, SeatsV1};
 pub use payload::{EventError, EventKind, PACKAGE_FINALIZED, QUEUE_SUBJECT};
 pub use row::{decode_row, encode_row};
 
@@ -39,61 +38,22 @@ const SCHEMA: u8 = 1;
 type TextV1<'a> = Cow<'a, str>;
 
 #[derive(Serialize, Deserialize)]
-enum CommandIdV1<'a> {
-    Given(TextV1<'a>),
+#[serde(remote = "CommandId")]
+pub(crate) enum CommandIdV1 {
+    Given(#[serde(with = "compact")] IdempotencyKey),
     Drawn(u128),
 }
 
-impl<'a> From<&'a CommandId> for CommandIdV1<'a> {
-    fn from(id: &'a CommandId) -> Self {
-        match id {
-            CommandId::Given(key) => Self::Given(Cow::Borrowed(key.as_str())),
-            CommandId::Drawn(number) => Self::Drawn(*number),
-        }
-    }
-}
-
-impl TryFrom<CommandIdV1<'_>> for CommandId {
-    type Error = RecordError;
-
-    fn try_from(id: CommandIdV1<'_>) -> Result<Self, RecordError> {
-        Ok(match id {
-            CommandIdV1::Given(key) => Self::Given(IdempotencyKey::parse(key.into_owned())?),
-            CommandIdV1::Drawn(number) => Self::Drawn(number),
-        })
-    }
-}
-
 #[derive(Serialize, Deserialize)]
-struct OriginV1<'a> {
-    actor: TextV1<'a>,
-    command: CommandIdV1<'a>,
+#[serde(remote = "Origin")]
+struct OriginV1 {
+    #[serde(with = "compact")]
+    actor: Actor,
+    #[serde(with = "CommandIdV1")]
+    command: CommandId,
     command_digest: u128,
-    created_at: u64,
-}
-
-impl<'a> From<&'a plimsoll_domain::ledger::Origin> for OriginV1<'a> {
-    fn from(origin: &'a plimsoll_domain::ledger::Origin) -> Self {
-        Self {
-            actor: Cow::Borrowed(origin.actor.as_str()),
-            command: (&origin.command).into(),
-            command_digest: origin.command_digest,
-            created_at: origin.created_at.get(),
-        }
-    }
-}
-
-impl TryFrom<OriginV1<'_>> for plimsoll_domain::ledger::Origin {
-    type Error = RecordError;
-
-    fn try_from(origin: OriginV1<'_>) -> Result<Self, RecordError> {
-        Ok(Self {
-            actor: Actor::parse(origin.actor.into_owned())?,
-            command: origin.command.try_into()?,
-            command_digest: origin.command_digest,
-            created_at: UnixNanos::new(origin.created_at),
-        })
-    }
+    #[serde(with = "compact")]
+    created_at: UnixNanos,
 }
 
 #[derive(Serialize, Deserialize)]

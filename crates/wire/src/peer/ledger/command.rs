@@ -13,29 +13,45 @@ use plimsoll_domain::ledger::directives::{
 };
 use plimsoll_domain::ledger::environments::{self, Target, Timing};
 use plimsoll_domain::ledger::validation::Command as QueueCommand;
-use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, IdempotencyKey, Version};
+use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use self::packages::PackagesV6;
 use self::validation::ActionV9;
+use crate::compact;
 use crate::peer::FrameError;
+use crate::record::ledger::CommandIdV1;
 use crate::record::ledger::form::{Form, Recorded};
 
 type TextV6<'a> = Cow<'a, str>;
 
-#[derive(Serialize, Deserialize)]
-pub(super) struct CommandV6<'a> {
-    tenant: TextV6<'a>,
-    actor: TextV6<'a>,
-    id: IdV6<'a>,
-    body: BodyV6<'a>,
+/// The format of a list of commands, for `#[serde(with)]`. It borrows their texts, which may be long.
+pub(super) mod list {
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    use super::{Command, CommandV6};
+
+    pub(crate) fn serialize<S: Serializer>(commands: &[Command], serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(commands.iter().map(CommandV6::from))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Command>, D::Error> {
+        let commands = Vec::<CommandV6<'_>>::deserialize(deserializer)?;
+        commands.into_iter().map(|command| command.try_into().map_err(D::Error::custom)).collect()
+    }
 }
 
 #[derive(Serialize, Deserialize)]
-enum IdV6<'a> {
-    Given(TextV6<'a>),
-    Drawn(u128),
+pub(super) struct CommandV6<'a> {
+    #[serde(with = "compact")]
+    tenant: TenantId,
+    #[serde(with = "compact")]
+    actor: Actor,
+    #[serde(with = "CommandIdV1")]
+    id: CommandId,
+    body: BodyV6<'a>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -114,12 +130,9 @@ const fn text(text: &str) -> TextV6<'_> {
 impl<'a> From<&'a Command> for CommandV6<'a> {
     fn from(command: &'a Command) -> Self {
         Self {
-            tenant: text(command.tenant.as_str()),
-            actor: text(command.actor.as_str()),
-            id: match &command.id {
-                CommandId::Given(key) => IdV6::Given(text(key.as_str())),
-                CommandId::Drawn(number) => IdV6::Drawn(*number),
-            },
+            tenant: command.tenant.clone(),
+            actor: command.actor.clone(),
+            id: command.id.clone(),
             body: match &command.body {
                 CommandBody::Directives(body) => body.into(),
                 CommandBody::Packages(body) => BodyV6::Packages(body.into()),
@@ -261,18 +274,8 @@ fn directive(id: TextV6<'_>) -> Result<DirectiveId, FrameError> {
 impl TryFrom<CommandV6<'_>> for Command {
     type Error = FrameError;
 
-    fn try_from(command: CommandV6<'_>) -> Result<Self, FrameError> {
-        Ok(Self {
-            tenant: TenantId::parse(command.tenant.into_owned()).map_err(FrameError::text("tenant"))?,
-            actor: Actor::parse(command.actor.into_owned()).map_err(FrameError::text("actor"))?,
-            id: match command.id {
-                IdV6::Given(key) => {
-                    CommandId::Given(IdempotencyKey::parse(key.into_owned()).map_err(FrameError::text("id"))?)
-                }
-                IdV6::Drawn(number) => CommandId::Drawn(number),
-            },
-            body: command.body.try_into()?,
-        })
+    fn try_from(CommandV6 { tenant, actor, id, body }: CommandV6<'_>) -> Result<Self, FrameError> {
+        Ok(Self { tenant, actor, id, body: body.try_into()? })
     }
 }
 

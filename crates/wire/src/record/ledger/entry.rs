@@ -6,9 +6,9 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use serde::{Deserialize, Serialize};
 
-use super::event::{EventV1, RecordedEvent};
-use super::{DigestV1, SCHEMA, TextV1};
-use crate::peer::Blob;
+use super::SCHEMA;
+use super::event::RecordedEvent;
+use crate::compact;
 use crate::record::{RecordError, decode, encode};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,49 +19,44 @@ pub enum Entry {
     Text(TextPart),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TextPart {
+    #[serde(with = "compact")]
     pub tenant: TenantId,
+    #[serde(with = "compact")]
     pub text: Digest,
     /// Where in the text it begins.
     pub offset: u64,
     /// Its bytes. They may end within a character.
+    #[serde(with = "compact")]
     pub bytes: Vec<u8>,
 }
 
 #[derive(Serialize, Deserialize)]
 enum EntryV1<'a> {
-    Events(Vec<(TextV1<'a>, EventV1<'a>)>),
-    Text { tenant: TextV1<'a>, text: DigestV1, offset: u64, bytes: Blob },
+    Events(Vec<TenantEventV1<'a>>),
+    Text(Cow<'a, TextPart>),
 }
+
+#[derive(Serialize, Deserialize)]
+struct TenantEventV1<'a>(#[serde(with = "compact")] TenantId, Cow<'a, RecordedEvent>);
 
 pub fn encode_entry(entry: &Entry) -> Vec<u8> {
     let entry = match entry {
         Entry::Events(events) => {
-            let events = events.iter().map(|(tenant, event)| (Cow::Borrowed(tenant.as_str()), event.into()));
+            let events = events.iter().map(|(tenant, event)| TenantEventV1(tenant.clone(), Cow::Borrowed(event)));
             EntryV1::Events(events.collect())
         }
-        Entry::Text(part) => EntryV1::Text {
-            tenant: Cow::Borrowed(part.tenant.as_str()),
-            text: part.text.into(),
-            offset: part.offset,
-            bytes: Blob(part.bytes.clone()),
-        },
+        Entry::Text(part) => EntryV1::Text(Cow::Borrowed(part)),
     };
     encode(SCHEMA, &entry)
 }
 
 pub fn decode_entry(value: &[u8]) -> Result<Entry, RecordError> {
-    Ok(match decode::<EntryV1<'_>>(SCHEMA, value)? {
+    Ok(match decode(SCHEMA, value)? {
         EntryV1::Events(events) => {
-            let event = |(tenant, event): (TextV1<'_>, EventV1<'_>)| {
-                Ok((TenantId::parse(tenant.into_owned())?, event.try_into()?))
-            };
-            Entry::Events(events.into_iter().map(event).collect::<Result<_, RecordError>>()?)
+            Entry::Events(events.into_iter().map(|TenantEventV1(tenant, event)| (tenant, event.into_owned())).collect())
         }
-        EntryV1::Text { tenant, text, offset, bytes } => {
-            let tenant = TenantId::parse(tenant.into_owned())?;
-            Entry::Text(TextPart { tenant, text: text.into(), offset, bytes: bytes.0 })
-        }
+        EntryV1::Text(part) => Entry::Text(part.into_owned()),
     })
 }

@@ -1,15 +1,13 @@
 //! Events, as they are kept and sent.
 
-use std::borrow::Cow;
-
 use plimsoll_domain::id::Region;
 use plimsoll_domain::ledger::{Digest, Event, EventBody, Origin, Sequence, Text, packages};
 use serde::{Deserialize, Serialize};
 
 use super::payload::{self, EventError, EventKind};
-use super::{DigestV1, OriginV1, SCHEMA, TextV1};
+use super::{OriginV1, SCHEMA};
 use crate::canonical::Value;
-use crate::peer::Blob;
+use crate::compact;
 use crate::record::{RecordError, decode, encode};
 
 /// The optional field of a payload that names the region in which the command was accepted. Readers of all versions ignore fields that they
@@ -17,14 +15,18 @@ use crate::record::{RecordError, decode, encode};
 const REGION: &str = "region";
 
 /// An event with its payload as bytes: one of a newer version is kept and passed on too.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedEvent {
     /// Its number among those of its tenant.
+    #[serde(with = "compact")]
     pub sequence: Sequence,
+    #[serde(with = "OriginV1")]
     pub origin: Origin,
     pub kind: EventKind,
+    #[serde(with = "compact")]
     pub payload_digest: Digest,
     /// The payload, as canonical CBOR.
+    #[serde(with = "compact")]
     pub payload: Vec<u8>,
 }
 
@@ -78,53 +80,10 @@ impl RecordedEvent {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub(super) struct EventV1<'a> {
-    sequence: u64,
-    origin: OriginV1<'a>,
-    event_type: TextV1<'a>,
-    subject_kind: TextV1<'a>,
-    subject_id: TextV1<'a>,
-    payload_digest: DigestV1,
-    payload: Blob,
-}
-
-impl<'a> From<&'a RecordedEvent> for EventV1<'a> {
-    fn from(event: &'a RecordedEvent) -> Self {
-        Self {
-            sequence: event.sequence.number(),
-            origin: (&event.origin).into(),
-            event_type: Cow::Borrowed(&event.kind.event_type),
-            subject_kind: Cow::Borrowed(&event.kind.subject_kind),
-            subject_id: Cow::Borrowed(&event.kind.subject_id),
-            payload_digest: event.payload_digest.into(),
-            payload: Blob(event.payload.clone()),
-        }
-    }
-}
-
-impl TryFrom<EventV1<'_>> for RecordedEvent {
-    type Error = RecordError;
-
-    fn try_from(event: EventV1<'_>) -> Result<Self, RecordError> {
-        Ok(Self {
-            sequence: Sequence::new(event.sequence),
-            origin: event.origin.try_into()?,
-            kind: EventKind {
-                event_type: event.event_type.into_owned(),
-                subject_kind: event.subject_kind.into_owned(),
-                subject_id: event.subject_id.into_owned(),
-            },
-            payload_digest: event.payload_digest.into(),
-            payload: event.payload.0,
-        })
-    }
-}
-
 pub fn encode_event(event: &RecordedEvent) -> Vec<u8> {
-    encode(SCHEMA, &EventV1::from(event))
+    encode(SCHEMA, event)
 }
 
 pub fn decode_event(value: &[u8]) -> Result<RecordedEvent, RecordError> {
-    decode::<EventV1<'_>>(SCHEMA, value)?.try_into()
+    decode(SCHEMA, value)
 }

@@ -14,6 +14,7 @@ use plimsoll_domain::ledger::directives::{
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Digest, EventBody, RevisionNumber, Sequence, Text, Version};
 use plimsoll_domain::timestamp::UnixNanos;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::validation::QUEUE_SUBJECT;
@@ -40,7 +41,7 @@ pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
 /// The field that names a long text.
 pub(super) const TEXT_APART: &str = "goal_digest";
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventKind {
     /// The name of what has happened, with its version.
     pub event_type: String,

@@ -29,35 +29,92 @@ use crate::record::{RecordError, decode, encode};
 
 #[derive(Serialize, Deserialize)]
 enum RowV1<'a> {
-    StreamHead { last: u64, last_at: u64, remembered_from: u64, history: u128 },
-    Answer { command: CommandIdV1<'a>, command_digest: u128, by: u64 },
+    StreamHead {
+        last: u64,
+        last_at: u64,
+        remembered_from: u64,
+        history: u128,
+    },
+    Answer {
+        #[serde(with = "CommandIdV1")]
+        command: CommandId,
+        command_digest: u128,
+        by: u64,
+    },
     Directive(DirectiveV1<'a>),
-    WrittenBy { event: u64, directive: TextV1<'a> },
+    WrittenBy {
+        event: u64,
+        directive: TextV1<'a>,
+    },
     Revision(RevisionV1<'a>),
-    PullRequest { url: TextV1<'a>, state: StateV1, since: u64, revisions: Vec<(TextV1<'a>, u64)> },
+    PullRequest {
+        url: TextV1<'a>,
+        state: StateV1,
+        since: u64,
+        revisions: Vec<(TextV1<'a>, u64)>,
+    },
     Package(PackageV1<'a>),
-    Listed { facet: u128, created_by: u64, package: u64 },
+    Listed {
+        facet: u128,
+        created_by: u64,
+        package: u64,
+    },
     File(FileV1<'a>),
-    PathUse { package: u64, path: TextV1<'a>, is_folder: bool },
-    Blob { blob: BlobV1, uses: u64 },
-    BlobBySha256 { sha256: [u8; 32], digest: DigestV1 },
-    Due { at: u64, package: u64 },
-    Stored { bytes: u64, dropped_by: u64 },
+    PathUse {
+        package: u64,
+        path: TextV1<'a>,
+        is_folder: bool,
+    },
+    Blob {
+        blob: BlobV1,
+        uses: u64,
+    },
+    BlobBySha256 {
+        sha256: [u8; 32],
+        digest: DigestV1,
+    },
+    Due {
+        at: u64,
+        package: u64,
+    },
+    Stored {
+        bytes: u64,
+        dropped_by: u64,
+    },
     Upload(UploadV1),
-    Part { upload: u64, offset: u64, blob: BlobV1 },
-    UploadDue { at: u64, upload: u64 },
+    Part {
+        upload: u64,
+        offset: u64,
+        blob: BlobV1,
+    },
+    UploadDue {
+        at: u64,
+        upload: u64,
+    },
     ExecutableFile(FileV1<'a>),
     SeenPullRequest(SeenPullRequestV1<'a>),
-    Unnamed { first: u64, next: u64 },
-    UnnamedPullRequest { place: u64, url: TextV1<'a> },
+    Unnamed {
+        first: u64,
+        next: u64,
+    },
+    UnnamedPullRequest {
+        place: u64,
+        url: TextV1<'a>,
+    },
     Repository(RepositoryV1<'a>),
     DeletedPackage(DeletedPackageV1<'a>),
     Validation(String, QueueRowV1),
     Merge(MergeCommitV1),
-    MergedBy { commit: String, url: String },
+    MergedBy {
+        commit: String,
+        url: String,
+    },
     Environment(EnvironmentV1),
     Deployment(String, DeploymentV1),
-    RetainedPackage { package: PackageV1<'a>, environments: u64 },
+    RetainedPackage {
+        package: PackageV1<'a>,
+        environments: u64,
+    },
     Epochs(Vec<EpochV1>),
     TimedEnvironment(EnvironmentV2),
     TimedDeployment(String, DeploymentV2),
@@ -219,7 +276,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
             history: tally.history,
         },
         Row::Answer(command, answer) => {
-            RowV1::Answer { command: command.into(), command_digest: answer.command_digest, by: answer.by.number() }
+            RowV1::Answer { command: command.clone(), command_digest: answer.command_digest, by: answer.by.number() }
         }
         Row::Directive(directive) => RowV1::Directive(directive.into()),
         Row::WrittenBy(event, directive) => {
@@ -286,7 +343,7 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
             history,
         }),
         RowV1::Answer { command, command_digest, by } => {
-            Row::Answer(CommandId::try_from(command)?, RetryAnswer { command_digest, by: Sequence::new(by) })
+            Row::Answer(command, RetryAnswer { command_digest, by: Sequence::new(by) })
         }
         RowV1::Directive(directive) => Row::Directive(directive.try_into()?),
         RowV1::WrittenBy { event, directive } => {

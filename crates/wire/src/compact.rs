@@ -1,0 +1,109 @@
+//! The bytes of the ids, numbers and names of `domain` within frames and records: `#[serde(with = "compact")]`.
+//!
+//! `domain` knows nothing of serde, so that no change there can change a byte. With this attribute, a type of this crate has such a value
+//! as a field and still derives its format. Bincode writes no names: the order of fields and variants is the format.
+//!
+//! The payloads of events, which clients read too, have digests and times as texts instead: see `record::ledger::form`.
+
+use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::ledger::validation::Mark;
+use plimsoll_domain::ledger::{Actor, Digest, IdempotencyKey, Sequence, Version};
+use plimsoll_domain::projection::Fingerprint;
+use plimsoll_domain::timestamp::UnixNanos;
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::peer::Blob;
+
+pub(crate) fn serialize<Value: Compact, S: Serializer>(value: &Value, serializer: S) -> Result<S::Ok, S::Error> {
+    value.pack().serialize(serializer)
+}
+
+pub(crate) fn deserialize<'de, Value: Compact, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    Value::unpack(Value::Packed::deserialize(deserializer)?)
+}
+
+/// A value that is written as another type, which serde knows.
+pub(crate) trait Compact: Sized {
+    type Packed: Serialize + DeserializeOwned;
+
+    fn pack(&self) -> Self::Packed;
+
+    /// Fails if the value breaks the rule of its type.
+    fn unpack<E: Error>(packed: Self::Packed) -> Result<Self, E>;
+}
+
+/// Each row names a type, the type that it is written as, and the functions there and back.
+macro_rules! scalars {
+    ($($value:ty as $packed:ty: $pack:expr, $unpack:expr;)+) => { $(
+        impl Compact for $value {
+            type Packed = $packed;
+
+            fn pack(&self) -> $packed {
+                let pack: fn(&Self) -> $packed = $pack;
+                pack(self)
+            }
+
+            fn unpack<E: Error>(packed: $packed) -> Result<Self, E> {
+                let unpack: fn($packed) -> Result<Self, E> = $unpack;
+                unpack(packed)
+            }
+        }
+    )+ };
+}
+
+scalars! {
+    LedgerId as u64: |id| id.number(), |number| Ok(Self::new(number));
+    NodeId as u64: |id| id.number(), |number| Ok(Self::new(number));
+    SeatId as u64: |id| id.number(), |number| Ok(Self::new(number));
+    Sequence as u64: |event| event.number(), |number| Ok(Self::new(number));
+    Version as u64: |version| version.number(), |number| Ok(Self::new(number));
+    UnixNanos as u64: |time| time.get(), |nanos| Ok(Self::new(nanos));
+    Digest as [u8; 32]: |digest| *digest.bytes(), |bytes| Ok(Self::new(bytes));
+    Fingerprint as (u128, u64): |rows| (rows.sum, rows.count), |(sum, count)| Ok(Self { sum, count });
+    Vec<u8> as Blob: |bytes| Blob(bytes.clone()), |Blob(bytes)| Ok(bytes);
+    TenantId as String: ToString::to_string, |text| Self::parse(text).map_err(broken("tenant"));
+    Actor as String: ToString::to_string, |text| Self::parse(text).map_err(broken("actor"));
+    IdempotencyKey as String: ToString::to_string, |text| Self::parse(text).map_err(broken("id"));
+    Mark as String: ToString::to_string, |text| text.parse().map_err(broken("mark"));
+}
+
+fn broken<Rule: std::fmt::Display, E: Error>(field: &'static str) -> impl Fn(Rule) -> E {
+    move |rule| E::custom(format_args!("{field} {rule}"))
+}
+
+impl<Value: Compact> Compact for Option<Value> {
+    type Packed = Option<Value::Packed>;
+
+    fn pack(&self) -> Self::Packed {
+        self.as_ref().map(Value::pack)
+    }
+
+    fn unpack<E: Error>(packed: Self::Packed) -> Result<Self, E> {
+        packed.map(Value::unpack).transpose()
+    }
+}
+
+impl<Value: Compact> Compact for Vec<Value> {
+    type Packed = Vec<Value::Packed>;
+
+    fn pack(&self) -> Self::Packed {
+        self.iter().map(Value::pack).collect()
+    }
+
+    fn unpack<E: Error>(packed: Self::Packed) -> Result<Self, E> {
+        packed.into_iter().map(Value::unpack).collect()
+    }
+}
+
+impl<First: Compact, Second: Compact> Compact for (First, Second) {
+    type Packed = (First::Packed, Second::Packed);
+
+    fn pack(&self) -> Self::Packed {
+        (self.0.pack(), self.1.pack())
+    }
+
+    fn unpack<E: Error>((first, second): Self::Packed) -> Result<Self, E> {
+        Ok((First::unpack(first)?, Second::unpack(second)?))
+    }
+}
