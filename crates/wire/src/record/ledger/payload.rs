@@ -68,11 +68,6 @@ pub enum EventError {
 }
 
 pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
-    let kind = |event_type: &str, subject_kind: &str, subject_id: String| EventKind {
-        event_type: event_type.to_owned(),
-        subject_kind: subject_kind.to_owned(),
-        subject_id,
-    };
     match body {
         EventBody::FoundDone { by } => (kind(FOUND_DONE, "event", by.to_string()), Value::map([])),
         EventBody::EpochBegun { ledger, floor } => {
@@ -111,6 +106,10 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
             (kind(event_type, QUEUE_SUBJECT, event.name.to_string()), payload)
         }
     }
+}
+
+fn kind(event_type: &str, subject_kind: &str, subject_id: String) -> EventKind {
+    EventKind { event_type: event_type.to_owned(), subject_kind: subject_kind.to_owned(), subject_id }
 }
 
 fn text(text: &str) -> Value {

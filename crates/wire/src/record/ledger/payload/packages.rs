@@ -11,7 +11,7 @@ use plimsoll_domain::ledger::packages::{
 use plimsoll_domain::ledger::{Digest, Version};
 use plimsoll_domain::timestamp::UnixNanos;
 
-use super::{EventError, EventKind, Fields, RecordedEvent, text};
+use super::{EventError, EventKind, Fields, RecordedEvent, kind, text};
 use crate::canonical::Value;
 use crate::manifest::texts;
 
@@ -40,11 +40,6 @@ pub(super) fn is_known(event_type: &str) -> bool {
 const MANIFEST_VERSION: &str = "manifest_version";
 
 pub(super) fn write(event: &Event) -> (EventKind, Value) {
-    let kind = |event_type: &str, subject_kind: &str, subject_id: String| EventKind {
-        event_type: event_type.to_owned(),
-        subject_kind: subject_kind.to_owned(),
-        subject_id,
-    };
     match event {
         Event::Created(package) => (kind(CREATED, "package", package.id.to_string()), created(package)),
         Event::FileIngested(file) => {
