@@ -5,10 +5,10 @@
 //!
 //! The payloads of events, which clients read too, have digests and times as texts instead: see `record::ledger::form`.
 
-use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
+use plimsoll_domain::id::{ArtifactId, LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::validation::Mark;
 use plimsoll_domain::ledger::{Actor, Digest, IdempotencyKey, Sequence, Version};
-use plimsoll_domain::projection::Fingerprint;
+use plimsoll_domain::projection::{FactHash, FactKey, Fingerprint, Horizon};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -60,9 +60,12 @@ scalars! {
     Version as u64: |version| version.number(), |number| Ok(Self::new(number));
     UnixNanos as u64: |time| time.get(), |nanos| Ok(Self::new(nanos));
     Digest as [u8; 32]: |digest| *digest.bytes(), |bytes| Ok(Self::new(bytes));
-    Fingerprint as (u128, u64): |rows| (rows.sum, rows.count), |(sum, count)| Ok(Self { sum, count });
+    FactKey as [u8; FactKey::BYTES]: |key| key.bytes(), |bytes| Ok(Self::new(bytes));
+    FactHash as u128: |hash| hash.get(), |number| Ok(Self::new(number));
+    Fingerprint as (u128, u64): |set| (set.sum, set.count), |(sum, count)| Ok(Self { sum, count });
     Vec<u8> as Blob: |bytes| Blob(bytes.clone()), |Blob(bytes)| Ok(bytes);
     TenantId as String: ToString::to_string, |text| Self::parse(text).map_err(broken("tenant"));
+    ArtifactId as String: ToString::to_string, |text| Self::parse(text).map_err(broken("artifact"));
     Actor as String: ToString::to_string, |text| Self::parse(text).map_err(broken("actor"));
     IdempotencyKey as String: ToString::to_string, |text| Self::parse(text).map_err(broken("id"));
     Mark as String: ToString::to_string, |text| text.parse().map_err(broken("mark"));
@@ -70,6 +73,18 @@ scalars! {
 
 fn broken<Rule: std::fmt::Display, E: Error>(field: &'static str) -> impl Fn(Rule) -> E {
     move |rule| E::custom(format_args!("{field} {rule}"))
+}
+
+impl Compact for Horizon {
+    type Packed = (u64, (u128, u64));
+
+    fn pack(&self) -> Self::Packed {
+        (self.until, self.facts).pack()
+    }
+
+    fn unpack<E: Error>(packed: Self::Packed) -> Result<Self, E> {
+        Compact::unpack(packed).map(|(until, facts)| Self { until, facts })
+    }
 }
 
 impl<Value: Compact> Compact for Option<Value> {

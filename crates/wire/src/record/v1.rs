@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::v3::{self, FactV3};
 use super::{RecordError, decode, decode_first, encode, is_v3};
+use crate::compact;
 
 pub use horizon::*;
 
@@ -39,9 +40,10 @@ pub struct StoredHead {
 }
 
 /// The identity of a data directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredIdentity {
     /// The node, for the life of the directory.
+    #[serde(with = "compact")]
     pub node: NodeId,
     /// Drawn when the directory was made: positions of another incarnation are void.
     pub incarnation: u64,
@@ -65,9 +67,11 @@ pub struct StoredWatermark {
 }
 
 /// A fact that was taken out of a store.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredRemoval {
+    #[serde(with = "compact")]
     pub key: FactKey,
+    #[serde(with = "compact")]
     pub hash: FactHash,
 }
 
@@ -130,25 +134,10 @@ pub(super) struct RefRowV1<'a> {
 }
 
 #[derive(Serialize, Deserialize)]
-struct IdentityV1 {
-    node: u64,
-    incarnation: u64,
-}
+struct FingerprintV1(#[serde(with = "compact")] Fingerprint);
 
 #[derive(Serialize, Deserialize)]
-struct FingerprintV1 {
-    sum: u128,
-    count: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-struct LeafV1(u8, FingerprintV1);
-
-#[derive(Serialize, Deserialize)]
-struct RemovalV1 {
-    key: [u8; FactKey::BYTES],
-    hash: u128,
-}
+struct LeafV1(u8, #[serde(with = "compact")] Fingerprint);
 
 impl From<Timestamp> for StampV1 {
     fn from(stamp: Timestamp) -> Self {
@@ -356,12 +345,11 @@ pub fn decode_ref(value: &[u8]) -> Result<(RefKey, RefState), RecordError> {
 }
 
 pub fn encode_identity(identity: StoredIdentity) -> Vec<u8> {
-    encode(SCHEMA, &IdentityV1 { node: identity.node.number(), incarnation: identity.incarnation })
+    encode(SCHEMA, &identity)
 }
 
 pub fn decode_identity(value: &[u8]) -> Result<StoredIdentity, RecordError> {
-    let identity: IdentityV1 = decode(SCHEMA, value)?;
-    Ok(StoredIdentity { node: NodeId::new(identity.node), incarnation: identity.incarnation })
+    decode(SCHEMA, value)
 }
 
 pub fn encode_usage(usage: StoredUsage) -> Vec<u8> {
@@ -373,36 +361,30 @@ pub fn decode_usage(value: &[u8]) -> Result<StoredUsage, RecordError> {
 }
 
 pub fn encode_fingerprint(fingerprint: Fingerprint) -> Vec<u8> {
-    encode(SCHEMA, &FingerprintV1 { sum: fingerprint.sum, count: fingerprint.count })
+    encode(SCHEMA, &FingerprintV1(fingerprint))
 }
 
 pub fn decode_fingerprint(value: &[u8]) -> Result<Fingerprint, RecordError> {
-    let FingerprintV1 { sum, count } = decode(SCHEMA, value)?;
-    Ok(Fingerprint { sum, count })
+    decode(SCHEMA, value).map(|FingerprintV1(fingerprint)| fingerprint)
 }
 
 /// Writes the leaves of a block that have facts: the number of each in the block, and its fingerprint.
 pub fn encode_leaves(leaves: &[(u8, Fingerprint)]) -> Vec<u8> {
-    let of_leaf = |(leaf, Fingerprint { sum, count }): &(u8, Fingerprint)| {
-        LeafV1(*leaf, FingerprintV1 { sum: *sum, count: *count })
-    };
-    encode(SCHEMA, &leaves.iter().map(of_leaf).collect::<Vec<_>>())
+    encode(SCHEMA, &leaves.iter().map(|&(leaf, fingerprint)| LeafV1(leaf, fingerprint)).collect::<Vec<_>>())
 }
 
 /// Reads the leaves of a block that have facts.
 pub fn decode_leaves(value: &[u8]) -> Result<Vec<(u8, Fingerprint)>, RecordError> {
     let leaves: Vec<LeafV1> = decode(SCHEMA, value)?;
-    let of_leaf = |LeafV1(leaf, FingerprintV1 { sum, count })| (leaf, Fingerprint { sum, count });
-    Ok(leaves.into_iter().map(of_leaf).collect())
+    Ok(leaves.into_iter().map(|LeafV1(leaf, fingerprint)| (leaf, fingerprint)).collect())
 }
 
 pub fn encode_removal(removal: StoredRemoval) -> Vec<u8> {
-    encode(SCHEMA, &RemovalV1 { key: removal.key.bytes(), hash: removal.hash.get() })
+    encode(SCHEMA, &removal)
 }
 
 pub fn decode_removal(value: &[u8]) -> Result<StoredRemoval, RecordError> {
-    let RemovalV1 { key, hash } = decode(SCHEMA, value)?;
-    Ok(StoredRemoval { key: FactKey::new(key), hash: FactHash::new(hash) })
+    decode(SCHEMA, value)
 }
 
 pub fn encode_watermark(watermark: StoredWatermark) -> Vec<u8> {

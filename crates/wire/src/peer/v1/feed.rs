@@ -8,21 +8,22 @@ use serde::{Deserialize, Serialize};
 use super::super::{Blob, FrameError, decode, decode_whole, encode, encode_bare};
 use super::recent::Recent;
 use super::{FIRST, ROSTER_MAX};
+use crate::compact;
 
 /// The version that brought the question `tip`.
 const SCHEMA_TIP: u8 = 15;
 
 /// Which facts of a feed are wanted, by the node that stamped them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wanted {
     /// The facts that the feed's node stamped itself.
     Own,
     /// All but those that only these nodes have stamped.
-    AllBut(Vec<NodeId>),
+    AllBut(#[serde(with = "compact")] Vec<NodeId>),
 }
 
 /// Asks for a node's feed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follow {
     /// The incarnation `after` is of.
     pub incarnation: u64,
@@ -48,8 +49,9 @@ pub struct Page {
 }
 
 /// A node's watermark in another's feed, relayed to nodes that do not follow that feed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relayed {
+    #[serde(with = "compact")]
     pub node: NodeId,
     /// The incarnation of its data directory.
     pub incarnation: u64,
@@ -60,9 +62,11 @@ pub struct Relayed {
 }
 
 /// The follower has every fact that a node has stamped up to a time, and that node will stamp no more as early.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
+    #[serde(with = "compact")]
     pub node: NodeId,
+    #[serde(with = "compact")]
     pub time: UnixNanos,
 }
 
@@ -127,19 +131,6 @@ pub struct Upstream {
     pub clock: u64,
 }
 
-#[derive(Serialize, Deserialize)]
-enum WantedV1 {
-    Own,
-    AllBut(Vec<u64>),
-}
-
-#[derive(Serialize, Deserialize)]
-struct FollowV1 {
-    incarnation: u64,
-    after: u64,
-    wanted: WantedV1,
-}
-
 /// Sequences are differences, each from the one before.
 type FactsV1 = Vec<(u64, Blob)>;
 
@@ -151,7 +142,7 @@ struct PulseV1 {
     echo: Option<Echo>,
     facts: Option<(u64, u128)>,
     ready: bool,
-    relayed: Vec<(u64, u64, u64, u64)>,
+    relayed: Vec<Relayed>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -176,25 +167,20 @@ enum DownstreamV1 {
         length: u64,
         facts: Blob,
     },
-    /// From version 15 on: nodes, each with its time.
-    Promises(Vec<(u64, u64)>),
+    /// From version 15 on.
+    Promises(Vec<Promise>),
 }
 
 pub fn encode_follow(follow: &Follow) -> Vec<u8> {
-    let wanted = match &follow.wanted {
-        Wanted::Own => WantedV1::Own,
-        Wanted::AllBut(nodes) => WantedV1::AllBut(nodes.iter().map(|node| node.number()).collect()),
-    };
-    encode(FIRST, &FollowV1 { incarnation: follow.incarnation, after: follow.after, wanted })
+    encode(FIRST, follow)
 }
 
 pub fn decode_follow(frame: &[u8]) -> Result<Follow, FrameError> {
-    let FollowV1 { incarnation, after, wanted } = decode(FIRST, frame)?;
-    let wanted = match wanted {
-        WantedV1::Own => Wanted::Own,
-        WantedV1::AllBut(nodes) => Wanted::AllBut(of_members("wanted", nodes)?.map(NodeId::new).collect()),
-    };
-    Ok(Follow { incarnation, after, wanted })
+    let follow: Follow = decode(FIRST, frame)?;
+    if let Wanted::AllBut(nodes) = &follow.wanted {
+        check_members("wanted", nodes)?;
+    }
+    Ok(follow)
 }
 
 /// Writes a frame of a feed, with its length. `recent` is the conversation's, and new at its beginning.
@@ -209,16 +195,10 @@ pub fn encode_downstream(recent: &mut Recent, frame: &Downstream) -> Vec<u8> {
             echo: pulse.echo,
             facts: pulse.facts,
             ready: pulse.ready,
-            relayed: pulse
-                .relayed
-                .iter()
-                .map(|relayed| (relayed.node.number(), relayed.incarnation, relayed.sequence, relayed.clock))
-                .collect(),
+            relayed: pulse.relayed.clone(),
         }),
         Downstream::Page(page) => page_body(recent, page),
-        Downstream::Promises(promises) => {
-            DownstreamV1::Promises(promises.iter().map(|promise| (promise.node.number(), promise.time.get())).collect())
-        }
+        Downstream::Promises(promises) => DownstreamV1::Promises(promises.clone()),
     };
     encode(FIRST, &body)
 }
@@ -252,27 +232,22 @@ pub fn decode_downstream(recent: &mut Recent, frame: &[u8]) -> Result<Downstream
         }
         DownstreamV1::Pulse(PulseV1 { told, ahead, clock, echo, facts, ready, relayed }) => {
             let durable = told.saturating_add(ahead);
-            let relayed = of_members("relayed", relayed)?.map(|(node, incarnation, sequence, clock)| Relayed {
-                node: NodeId::new(node),
-                incarnation,
-                sequence,
-                clock,
-            });
-            Downstream::Pulse(Pulse { told, durable, clock, echo, facts, ready, relayed: relayed.collect() })
+            check_members("relayed", &relayed)?;
+            Downstream::Pulse(Pulse { told, durable, clock, echo, facts, ready, relayed })
         }
         DownstreamV1::Promises(promises) => {
-            let promise = |(node, time)| Promise { node: NodeId::new(node), time: UnixNanos::new(time) };
-            Downstream::Promises(of_members("promises", promises)?.map(promise).collect())
+            check_members("promises", &promises)?;
+            Downstream::Promises(promises)
         }
     })
 }
 
 /// Checks a list that has at most one item for each member.
-fn of_members<Item>(field: &'static str, items: Vec<Item>) -> Result<impl Iterator<Item = Item>, FrameError> {
+fn check_members<Item>(field: &'static str, items: &[Item]) -> Result<(), FrameError> {
     if items.len() > ROSTER_MAX {
         return Err(FrameError::Field { field, rule: format!("must name at most {ROSTER_MAX} nodes") });
     }
-    Ok(items.into_iter())
+    Ok(())
 }
 
 /// Writes the answer to the question `tip`, with its length.

@@ -1,17 +1,19 @@
 //! The frames for members with protocol 7 or older, which agree on each purge.
 
 use plimsoll_domain::projection::Horizon;
+use serde::{Deserialize, Serialize};
 
 use super::super::{FrameError, decode, encode};
-use crate::record::v1::HorizonV1;
+use crate::compact::{self, Compact as _};
 
 /// The version that brought these frames.
 const SCHEMA: u8 = 3;
 
 /// How far a node is with purging: the question `horizon`, and its answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HorizonStatus {
     /// The horizon of its facts; `None` while it purges.
+    #[serde(with = "compact")]
     pub horizon: Option<Horizon>,
     /// Its watermark in the recipient's feed, as incarnation and sequence; `None` if it has nothing of that feed.
     pub taken: Option<(u64, u64)>,
@@ -19,18 +21,16 @@ pub struct HorizonStatus {
 
 /// Writes how far a node is with purging, with its length.
 pub fn encode_standing(standing: HorizonStatus) -> Vec<u8> {
-    let HorizonStatus { horizon, taken } = standing;
-    encode(SCHEMA, &(horizon.map(HorizonV1::from), taken))
+    encode(SCHEMA, &standing)
 }
 
 pub fn decode_standing(frame: &[u8]) -> Result<HorizonStatus, FrameError> {
-    let (horizon, taken): (Option<HorizonV1>, _) = decode(SCHEMA, frame)?;
-    Ok(HorizonStatus { horizon: horizon.map(Into::into), taken })
+    decode(SCHEMA, frame)
 }
 
 /// Writes the answer to the question `promise`, with its length: this node purges by itself, and promises nothing.
 pub fn encode_no_promise() -> Vec<u8> {
-    encode(SCHEMA, &None::<HorizonV1>)
+    encode(SCHEMA, &None::<Horizon>.pack())
 }
 
 /// The former name of [`HorizonStatus`].

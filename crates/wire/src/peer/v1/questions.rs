@@ -6,11 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::super::{Blob, FrameError, decode, encode};
 use super::FIRST;
+use crate::compact;
 
 /// Asks for the facts of an artifact that name some of its refs.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AskRefs {
+    #[serde(with = "compact")]
     pub tenant: TenantId,
+    #[serde(with = "compact")]
     pub artifact: ArtifactId,
     /// Target repository and idempotency key of each, at most [`REFS_MAX`].
     pub refs: Vec<(String, String)>,
@@ -19,28 +22,16 @@ pub struct AskRefs {
 /// The most refs that are asked for at once: as many as a transition may name.
 pub const REFS_MAX: usize = 256;
 
-#[derive(Serialize, Deserialize)]
-struct AskRefsV1 {
-    tenant: String,
-    artifact: String,
-    refs: Vec<(String, String)>,
-}
-
 pub fn encode_ask_refs(ask: &AskRefs) -> Vec<u8> {
-    let AskRefs { tenant, artifact, refs } = ask;
-    encode(FIRST, &AskRefsV1 { tenant: tenant.to_string(), artifact: artifact.to_string(), refs: refs.clone() })
+    encode(FIRST, ask)
 }
 
 pub fn decode_ask_refs(frame: &[u8]) -> Result<AskRefs, FrameError> {
-    let AskRefsV1 { tenant, artifact, refs } = decode(FIRST, frame)?;
-    if refs.len() > REFS_MAX {
+    let ask: AskRefs = decode(FIRST, frame)?;
+    if ask.refs.len() > REFS_MAX {
         return Err(FrameError::Field { field: "refs", rule: format!("must be at most {REFS_MAX}") });
     }
-    Ok(AskRefs {
-        tenant: TenantId::parse(tenant).map_err(FrameError::text("tenant"))?,
-        artifact: ArtifactId::parse(artifact).map_err(FrameError::text("artifact"))?,
-        refs,
-    })
+    Ok(ask)
 }
 
 pub fn encode_ask_token(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
