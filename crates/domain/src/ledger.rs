@@ -24,7 +24,7 @@ mod event;
 mod fold;
 mod numbers;
 pub mod packages;
-mod rows;
+pub mod rows;
 mod ruling;
 mod state;
 mod text;

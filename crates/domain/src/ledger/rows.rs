@@ -255,7 +255,7 @@ macro_rules! readers {
     ($($(#[$doc:meta])* $name:ident($key:expr, $($argument:ident: $type:ty),*) -> $variant:ident($value:ident: $row:ty);)*) => {
         $(
             $(#[$doc])*
-            pub(super) fn $name<State: Rows>(state: &State, $($argument: $type),*) -> Result<Option<$row>, State::Error> {
+            pub fn $name<State: Rows>(state: &State, $($argument: $type),*) -> Result<Option<$row>, State::Error> {
                 match state.row(&$key)? {
                     None => Ok(None),
                     Some(Row::$variant(.., $value)) => Ok(Some($value)),
@@ -273,6 +273,7 @@ readers! {
     stored_row(Key::Stored,) -> Stored(stored: Stored);
     answer(Key::Answer(command.clone()), command: &CommandId) -> Answer(answer: RetryAnswer);
     directive(Key::Directive(id.clone()), id: &DirectiveId) -> Directive(directive: Directive);
+    revision(Key::Revision(id.clone(), number), id: &DirectiveId, number: RevisionNumber) -> Revision(revision: Revision);
     pull_request(Key::PullRequest(url.clone()), url: &PullRequestUrl) -> PullRequest(pull_request: PullRequest);
     merge(Key::Merge(url.clone()), url: &PullRequestUrl) -> Merge(merge: MergeCommit);
     environment(Key::Environment(name.clone()), name: &EnvironmentName) -> Environment(environment: Environment);
@@ -285,13 +286,14 @@ readers! {
     file(Key::File(package, path.clone()), package: PackageId, path: &RelativePath) -> File(file: File);
     path_use(Key::PathUse(package, path.clone()), package: PackageId, path: &ComparedPath) -> PathUse(used: PathUse);
     blob(Key::Blob(*digest), digest: &Digest) -> Blob(used: UsedBlob);
+    blob_by_sha256(Key::BlobBySha256(*sha256), sha256: &Sha256) -> BlobBySha256(digest: Digest);
     upload(Key::Upload(id), id: UploadId) -> Upload(upload: Upload);
     part(Key::Part(upload, offset), upload: UploadId, offset: u64) -> Part(blob: Blob);
     unnamed_pull_request(Key::UnnamedPullRequest(place), place: u64) -> UnnamedPullRequest(url: PullRequestUrl);
     repository(Key::Repository(forge.into(), id), forge: &str, id: RepositoryId) -> Repository(repository: Repository);
 }
 
-pub(super) fn stream_head<State: Rows>(state: &State) -> Result<StreamHead, State::Error> {
+pub fn stream_head<State: Rows>(state: &State) -> Result<StreamHead, State::Error> {
     Ok(stream_head_row(state)?.unwrap_or_default())
 }
 
@@ -303,6 +305,6 @@ pub(super) fn unnamed<State: Rows>(state: &State) -> Result<Unnamed, State::Erro
     Ok(unnamed_row(state)?.unwrap_or_default())
 }
 
-pub(super) fn stored<State: Rows>(state: &State) -> Result<Stored, State::Error> {
+pub fn stored<State: Rows>(state: &State) -> Result<Stored, State::Error> {
     Ok(stored_row(state)?.unwrap_or_default())
 }

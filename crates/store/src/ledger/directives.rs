@@ -4,7 +4,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{
     Directive, DirectiveId, PullRequest, PullRequestState, PullRequestUrl, Repository, RepositoryId, Revision,
 };
-use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Rows as _, Sequence, epochs};
+use plimsoll_domain::ledger::{Key, RevisionNumber, Row, Sequence, epochs, rows};
 use plimsoll_wire::record::ledger::decode_row;
 
 use super::{Ledger, LedgerError, layout};
@@ -37,10 +37,7 @@ pub struct OpenPullRequestPage {
 impl Ledger {
     /// A directive, which may be retired.
     pub fn directive(&self, tenant: &TenantId, id: &DirectiveId) -> Result<Option<Directive>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Directive(id.clone()))? {
-            Some(Row::Directive(directive)) => Ok(Some(directive)),
-            _ => Ok(None),
-        }
+        rows::directive(&self.tenant(tenant), id)
     }
 
     pub fn revision(
@@ -49,18 +46,12 @@ impl Ledger {
         id: &DirectiveId,
         number: RevisionNumber,
     ) -> Result<Option<Revision>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Revision(id.clone(), number))? {
-            Some(Row::Revision(revision)) => Ok(Some(revision)),
-            _ => Ok(None),
-        }
+        rows::revision(&self.tenant(tenant), id, number)
     }
 
     /// A pull request that a directive was frozen for, or that was reported.
     pub fn pull_request(&self, tenant: &TenantId, url: &PullRequestUrl) -> Result<Option<PullRequest>, LedgerError> {
-        match self.tenant(tenant).row(&Key::PullRequest(url.clone()))? {
-            Some(Row::PullRequest(pull_request)) => Ok(Some(pull_request)),
-            _ => Ok(None),
-        }
+        rows::pull_request(&self.tenant(tenant), url)
     }
 
     /// A repository, with the addresses under which its pull requests were reported.
@@ -70,10 +61,7 @@ impl Ledger {
         forge: &str,
         id: RepositoryId,
     ) -> Result<Option<Repository>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Repository(forge.into(), id))? {
-            Some(Row::Repository(repository)) => Ok(Some(repository)),
-            _ => Ok(None),
-        }
+        rows::repository(&self.tenant(tenant), forge, id)
     }
 
     /// Directives that were written before an event, those written last first. Retired ones are left out.

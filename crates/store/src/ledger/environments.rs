@@ -4,7 +4,7 @@ use std::iter;
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Place, TieBreak};
-use plimsoll_domain::ledger::{Key, Row, Rows as _, Sequence};
+use plimsoll_domain::ledger::{Key, Row, Sequence, rows};
 
 use super::{Ledger, LedgerError, layout};
 use crate::engine::{Direction, KeyRange};
@@ -12,7 +12,7 @@ use crate::engine::{Direction, KeyRange};
 impl Ledger {
     /// An environment, unless it was deleted.
     pub fn environment(&self, tenant: &TenantId, name: &EnvironmentName) -> Result<Option<Environment>, LedgerError> {
-        Ok(self.tenant(tenant).row(&Key::Environment(name.clone()))?.and_then(environment))
+        rows::environment(&self.tenant(tenant), name)
     }
 
     /// Up to `limit` environments after a name, in the order of their names.
@@ -24,7 +24,8 @@ impl Ledger {
     ) -> Result<Vec<Environment>, LedgerError> {
         let after = after.map(|after| layout::row(tenant, &Key::Environment(after.clone())));
         let range = KeyRange::prefix_after(&layout::environments(tenant), after);
-        self.scan_rows(tenant, (range, Direction::Forward), environment).take(limit).collect()
+        let pick = |row| if let Row::Environment(environment) = row { Some(environment) } else { None };
+        self.scan_rows(tenant, (range, Direction::Forward), pick).take(limit).collect()
     }
 
     /// The deployments of an environment before a place, newest first, also those from before it was deleted.
@@ -71,8 +72,4 @@ pub fn merge_histories(
         (None, _) | (_, Some(Err(_))) => right.next(),
         _ => left.next(),
     })
-}
-
-fn environment(row: Row) -> Option<Environment> {
-    if let Row::Environment(environment) = row { Some(environment) } else { None }
 }

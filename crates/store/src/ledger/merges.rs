@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{MergeCommit, PullRequestUrl};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_domain::ledger::{Key, Row, Rows as _};
+use plimsoll_domain::ledger::{Row, rows};
 
 use super::{Ledger, LedgerError, layout};
 use crate::engine::{Direction, KeyRange};
@@ -16,10 +16,7 @@ const FORGES_MAX: usize = 64;
 impl Ledger {
     /// The commit that was reported to have merged a pull request.
     pub fn merge_commit(&self, tenant: &TenantId, url: &PullRequestUrl) -> Result<Option<MergeCommit>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Merge(url.clone()))? {
-            Some(Row::Merge(merge)) => Ok(Some(merge)),
-            _ => Ok(None),
-        }
+        rows::merge(&self.tenant(tenant), url)
     }
 
     /// The reported merge commits whose ids begin with these lower-case digits, each with its pull request.

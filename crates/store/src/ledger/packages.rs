@@ -6,7 +6,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
     Blob, DeletedPackage, Event, Facet, File, FileId, Package, PackageId, RelativePath, Sha256, UploadEvent,
 };
-use plimsoll_domain::ledger::{Digest, EventBody, Key, Row, Rows as _, Sequence, Stored};
+use plimsoll_domain::ledger::{Digest, EventBody, Key, Row, Sequence, Stored, rows};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::ledger::{EventError, RecordedEvent, decode_row};
 
@@ -47,17 +47,11 @@ impl Ledger {
 
     /// A package, also one that has expired, as long as files of it are there.
     pub fn any_package(&self, tenant: &TenantId, id: PackageId) -> Result<Option<Package>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Package(id))? {
-            Some(Row::Package(package)) => Ok(Some(package)),
-            _ => Ok(None),
-        }
+        rows::package(&self.tenant(tenant), id)
     }
 
     pub fn deleted_package(&self, tenant: &TenantId, id: PackageId) -> Result<Option<DeletedPackage>, LedgerError> {
-        match self.tenant(tenant).row(&Key::DeletedPackage(id))? {
-            Some(Row::DeletedPackage(deleted)) => Ok(Some(deleted)),
-            _ => Ok(None),
-        }
+        rows::deleted_package(&self.tenant(tenant), id)
     }
 
     /// The newest package that a manifest names; one that was deleted, where there is no other.
@@ -93,10 +87,7 @@ impl Ledger {
     }
 
     pub fn stored(&self, tenant: &TenantId) -> Result<Stored, LedgerError> {
-        match self.tenant(tenant).row(&Key::Stored)? {
-            Some(Row::Stored(stored)) => Ok(stored),
-            _ => Ok(Stored::default()),
-        }
+        rows::stored(&self.tenant(tenant))
     }
 
     /// The bytes that events of a tenant have dropped, after one event and up to another.
@@ -145,10 +136,7 @@ impl Ledger {
 
     /// A blob that the tenant refers to.
     pub fn blob(&self, tenant: &TenantId, digest: &Digest) -> Result<Option<Blob>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Blob(*digest))? {
-            Some(Row::Blob(used)) => Ok(Some(used.blob)),
-            _ => Ok(None),
-        }
+        Ok(rows::blob(&self.tenant(tenant), digest)?.map(|used| used.blob))
     }
 
     /// All blobs of a tenant, a page at a time: the caller may spend long on each.
@@ -177,10 +165,7 @@ impl Ledger {
 
     /// A blob that the tenant refers to, by its SHA-256.
     pub fn blob_by_sha256(&self, tenant: &TenantId, sha256: &Sha256) -> Result<Option<Blob>, LedgerError> {
-        match self.tenant(tenant).row(&Key::BlobBySha256(*sha256))? {
-            Some(Row::BlobBySha256(_, digest)) => self.blob(tenant, &digest),
-            _ => Ok(None),
-        }
+        rows::blob_by_sha256(&self.tenant(tenant), sha256)?.map_or(Ok(None), |digest| self.blob(tenant, &digest))
     }
 
     /// Files of a package after one.

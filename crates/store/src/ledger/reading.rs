@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::{Digest, Key, Row, Rows as _, Sequence, StreamHead, Text};
+use plimsoll_domain::ledger::{Digest, Row, Rows as _, Sequence, StreamHead, Text, rows};
 use plimsoll_wire::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, StoredApplied, StoredSeat, TextPart, decode_applied,
     decode_ballot, decode_event, decode_former, decode_log_entry, decode_log_place, decode_row, decode_seat,
@@ -144,10 +144,7 @@ impl Ledger {
 
     /// How far the events of a tenant have come.
     pub fn stream_head(&self, tenant: &TenantId) -> Result<StreamHead, LedgerError> {
-        match self.tenant(tenant).row(&Key::StreamHead)? {
-            Some(Row::StreamHead(stream_head)) => Ok(stream_head),
-            _ => Ok(StreamHead::default()),
-        }
+        rows::stream_head(&self.tenant(tenant))
     }
 
     /// All tenants that have events, with how far these have come.

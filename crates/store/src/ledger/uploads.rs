@@ -2,7 +2,7 @@
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{Blob, Upload, UploadId};
-use plimsoll_domain::ledger::{Key, Row, Rows as _};
+use plimsoll_domain::ledger::{Row, rows};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::ledger::decode_row;
 
@@ -12,10 +12,7 @@ use crate::engine::{Direction, KeyRange, Table};
 impl Ledger {
     /// An upload, which may have ended.
     pub fn upload(&self, tenant: &TenantId, id: UploadId) -> Result<Option<Upload>, LedgerError> {
-        match self.tenant(tenant).row(&Key::Upload(id))? {
-            Some(Row::Upload(upload)) => Ok(Some(upload)),
-            _ => Ok(None),
-        }
+        rows::upload(&self.tenant(tenant), id)
     }
 
     /// The first parts of an upload that are kept, each with where it begins.
