@@ -22,7 +22,7 @@ pub struct Memory {
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct State {
     tables: BTreeMap<Table, Map>,
     /// The batches since the last sync, oldest first.
@@ -38,14 +38,14 @@ struct State {
 /// The keys a batch touched and their values before it.
 type Undo = Vec<(Table, Vec<u8>, Option<Vec<u8>>)>;
 
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 enum Disk {
     #[default]
     HasRoom,
     Full,
 }
 
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 enum NextSync {
     #[default]
     Succeeds,
@@ -79,22 +79,10 @@ impl Memory {
     /// A copy of what a power cut would leave now, on a disk of its own that has room.
     #[must_use]
     pub fn backup(&self) -> Self {
-        let state = self.read();
-        let copied = Self {
-            shared: Arc::new(RwLock::new(State {
-                tables: state.tables.clone(),
-                bytes: state.bytes,
-                ..State::default()
-            })),
-        };
-        let mut copy = copied.write();
-        for undo in state.unsynced.iter().rev() {
-            for (table, key, before) in undo.iter().rev() {
-                copy.set(*table, key.clone(), before.clone());
-            }
-        }
-        drop(copy);
-        copied
+        let state = State { disk: Disk::HasRoom, ..self.read().clone() };
+        let copy = Self { shared: Arc::new(RwLock::new(state)) };
+        copy.crash();
+        copy
     }
 
     /// Puts what another engine holds in the place of all that is here, as a disk that shows an older state.
