@@ -32,8 +32,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 pub use ::redb::StorageBackend;
 use ::redb::{
-    AccessGuard, Builder, CommitError, Database, DatabaseError, Durability, Range, ReadOnlyTable, ReadableDatabase,
-    StorageError, TableDefinition, TableError, TransactionError,
+    AccessGuard, Builder, Database, DatabaseError, Durability, Error, Range, ReadOnlyTable, ReadableDatabase,
+    StorageError, TableDefinition,
 };
 
 use super::reopening::Reopenable;
@@ -139,11 +139,11 @@ impl Files {
     }
 
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
-        let mut transaction = self.database.begin_write().map_err(translate_transaction)?;
+        let mut transaction = self.database.begin_write().map_err(translate)?;
         transaction.set_durability(Durability::None).map_err(|error| EngineError::Io(io::Error::other(error)))?;
         let mut writes = batch.into_writes().peekable();
         while let Some(table) = writes.peek().map(|(table, _, _)| *table) {
-            let mut rows = transaction.open_table(definition(table)).map_err(translate_table)?;
+            let mut rows = transaction.open_table(definition(table)).map_err(translate)?;
             while let Some((_, key, value)) = writes.next_if(|(next, _, _)| *next == table) {
                 match value {
                     Some(value) => rows.insert(key.as_slice(), value.as_slice()).map_err(translate)?,
@@ -151,7 +151,7 @@ impl Files {
                 };
             }
         }
-        transaction.commit().map_err(translate_commit)?;
+        transaction.commit().map_err(translate)?;
         let view = Arc::new(View::latest(&self.database, self.plane)?);
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = view;
         Ok(())
@@ -187,8 +187,8 @@ impl Engine for Redb {
     fn sync(&self) -> Result<(), EngineError> {
         let files = self.files.files()?;
         catch_panic(|| {
-            let transaction = files.database.begin_write().map_err(translate_transaction)?;
-            transaction.commit().map_err(translate_commit)
+            let transaction = files.database.begin_write().map_err(translate)?;
+            transaction.commit().map_err(translate)
         })
     }
 
@@ -211,8 +211,8 @@ impl Engine for Redb {
 
 impl View {
     fn latest(database: &Database, plane: Plane) -> Result<Self, EngineError> {
-        let transaction = database.begin_read().map_err(translate_transaction)?;
-        let open = |table: &Table| transaction.open_table(definition(*table)).map_err(translate_table);
+        let transaction = database.begin_read().map_err(translate)?;
+        let open = |table: &Table| transaction.open_table(definition(*table)).map_err(translate);
         Ok(Self { tables: plane.tables().iter().map(open).collect::<Result<_, _>>()? })
     }
 
@@ -233,10 +233,10 @@ fn open_database(directory: &Path, builder: &Builder, plane: Plane) -> Result<Da
         if fs::metadata(&path)?.len() == 0 {
             return Err(EngineError::Damaged { detail: format!("{FILE} is empty") });
         }
-        return builder.open(&path).map_err(translate_database);
+        return builder.open(&path).map_err(translate);
     }
     let unfinished = directory.join(UNFINISHED_FILE);
-    let database = builder.create(&unfinished).map_err(translate_database)?;
+    let database = builder.create(&unfinished).map_err(translate)?;
     make_tables(&database, plane)?;
     fs::rename(&unfinished, &path)?;
     sync_directory(directory)?;
@@ -245,7 +245,7 @@ fn open_database(directory: &Path, builder: &Builder, plane: Plane) -> Result<Da
 
 fn over_pages(pages: &dyn Pages, builder: &Builder, plane: Plane) -> Result<Database, EngineError> {
     let is_new = pages.len()? == 0;
-    let database = pages.database(builder).map_err(translate_database)?;
+    let database = pages.database(builder).map_err(translate)?;
     if is_new {
         make_tables(&database, plane)?;
     }
@@ -253,11 +253,11 @@ fn over_pages(pages: &dyn Pages, builder: &Builder, plane: Plane) -> Result<Data
 }
 
 fn make_tables(database: &Database, plane: Plane) -> Result<(), EngineError> {
-    let transaction = database.begin_write().map_err(translate_transaction)?;
+    let transaction = database.begin_write().map_err(translate)?;
     for table in plane.tables() {
-        transaction.open_table(definition(*table)).map_err(translate_table)?;
+        transaction.open_table(definition(*table)).map_err(translate)?;
     }
-    transaction.commit().map_err(translate_commit)
+    transaction.commit().map_err(translate)
 }
 
 fn definition(table: Table) -> TableDefinition<'static, Bytes, Bytes> {
@@ -271,40 +271,24 @@ fn row(row: Result<Guards, StorageError>) -> Result<Row, EngineError> {
     Ok((key.value().to_vec(), value.value().to_vec()))
 }
 
-fn translate(error: StorageError) -> EngineError {
-    match error {
-        StorageError::Io(error) => error.into(),
-        StorageError::Corrupted(detail) => EngineError::Damaged { detail },
-        StorageError::PreviousIo => EngineError::failed_before(),
-        error => EngineError::Io(io::Error::other(error)),
-    }
-}
-
-fn translate_database(error: DatabaseError) -> EngineError {
-    match error {
-        DatabaseError::DatabaseAlreadyOpen => EngineError::InUse,
-        DatabaseError::Storage(error) => translate(error),
-        error => EngineError::Damaged { detail: error.to_string() },
-    }
-}
-
-fn translate_transaction(error: TransactionError) -> EngineError {
-    match error {
-        TransactionError::Storage(error) => translate(error),
-        error => EngineError::Io(io::Error::other(error)),
-    }
-}
-
-fn translate_table(error: TableError) -> EngineError {
-    match error {
-        TableError::Storage(error) => translate(error),
-        error => EngineError::Damaged { detail: error.to_string() },
-    }
-}
-
-fn translate_commit(error: CommitError) -> EngineError {
-    match error {
-        CommitError::Storage(error) => translate(error),
+fn translate(error: impl Into<Error>) -> EngineError {
+    match error.into() {
+        Error::Io(error) => error.into(),
+        Error::DatabaseAlreadyOpen => EngineError::InUse,
+        Error::PreviousIo => EngineError::failed_before(),
+        Error::Corrupted(detail) => EngineError::Damaged { detail },
+        // The file cannot be opened, or its tables are not ours.
+        error @ (Error::LockProtocolMismatch
+        | Error::RepairAborted
+        | Error::UpgradeRequired(_)
+        | Error::TransactionInProgress
+        | Error::TableTypeMismatch { .. }
+        | Error::TypeDefinitionChanged { .. }
+        | Error::TableIsMultimap(_)
+        | Error::TableIsNotMultimap(_)
+        | Error::TableDoesNotExist(_)
+        | Error::TableExists(_)
+        | Error::TableAlreadyOpen(..)) => EngineError::Damaged { detail: error.to_string() },
         error => EngineError::Io(io::Error::other(error)),
     }
 }
