@@ -91,7 +91,7 @@ impl tower::Service<Uri> for Connector {
                 Ok(Box::new(secured) as Box<dyn Connection>)
             };
             match plimsoll_dial::within(timeout, connecting).await {
-                Ok(connection) => Ok(Pooled(TokioIo::new(connection?))),
+                Ok(connection) => Ok(TokioIo::new(connection?)),
                 Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, format!("not connected within {timeout:?}"))),
             }
         })
@@ -99,46 +99,11 @@ impl tower::Service<Uri> for Connector {
 }
 
 /// A connection as the pool keeps it.
-pub(crate) struct Pooled(TokioIo<Box<dyn Connection>>);
+type Pooled = TokioIo<Box<dyn Connection>>;
 
-impl PooledConnection for Pooled {
+#[doc(hidden)]
+impl PooledConnection for Box<dyn Connection> {
     fn connected(&self) -> Connected {
         Connected::new()
-    }
-}
-
-impl hyper::rt::Read for Pooled {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: hyper::rt::ReadBufCursor<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, buffer)
-    }
-}
-
-impl hyper::rt::Write for Pooled {
-    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(context, slices)
     }
 }
