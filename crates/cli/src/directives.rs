@@ -7,13 +7,13 @@ use clap::{Args, Subcommand};
 use plimsoll_client::wire::http::v1::{
     DirectiveRevision, DirectiveSummary, DirectiveWritten, PatchDirective, PutDirective, PutPullRequestState,
 };
-use plimsoll_client::{Client, Consistency, PageQuery, VersionPrecondition};
+use plimsoll_client::{Client, Consistency, VersionPrecondition};
 use serde_json::json;
 
 use crate::failure::Failure;
 use crate::input::open;
 use crate::options::{ConsistencyArguments, PageArguments};
-use crate::printer::pagination::{Layout, print_pages};
+use crate::printer::pagination::{Layout, all_items, print_pages};
 use crate::printer::table::to_the_second;
 use crate::printer::table::{NOTHING, table};
 use crate::printer::{Lines, Printer};
@@ -281,16 +281,10 @@ fn row(directive: &DirectiveSummary) -> [String; 6] {
 }
 
 async fn revisions(client: &Client, id: &str, consistency: Consistency, printer: &mut Printer) -> Result<(), Failure> {
-    let (mut query, mut revisions) = (PageQuery::default(), Vec::new());
-    loop {
-        let page = client.directive_revisions(id, false, &query, consistency).await;
-        let page = page.map_err(Failure::request(format!("list the revisions of {id:?}")))?;
-        revisions.extend(page.revisions);
-        query.page = page.next;
-        if query.page.is_none() {
-            break;
-        }
-    }
+    let fetch = async |query: &_| {
+        client.directive_revisions(id, false, query, consistency).await.map(|page| (page.revisions, page.next))
+    };
+    let revisions = all_items(None, fetch).await.map_err(Failure::request(format!("list the revisions of {id:?}")))?;
     let row = |revision: &DirectiveRevision| {
         let DirectiveRevision { version, pr_state, frozen_at, pr_url, .. } = revision;
         [format!("v{version}"), pr_state.clone(), to_the_second(frozen_at), pr_url.clone()]

@@ -18,6 +18,7 @@ use super::warning::{Warning, warnings};
 use super::{entry, folder, kept_until};
 use crate::failure::Failure;
 use crate::printer::Printer;
+use crate::printer::pagination::all_items;
 use crate::whereabouts::subject;
 
 /// How long a package is kept if the user does not say. A build that is deployed is pulled again for weeks: by machines that are added, and
@@ -249,13 +250,9 @@ async fn package(
 
 /// The paths of the files that a package has.
 async fn files_of(client: &Client, package: &Package) -> Result<BTreeSet<String>, Error> {
-    let (mut files, mut query) = (BTreeSet::new(), PageQuery { limit: Some(1_000), page: None });
-    loop {
-        let page = client.package_files(&package.id, &query, Consistency::Latest).await?;
-        files.extend(page.items.into_iter().map(|file| file.relative_path));
-        query.page = page.next;
-        if query.page.is_none() {
-            return Ok(files);
-        }
-    }
+    let fetch = async |query: &_| {
+        let page = client.package_files(&package.id, query, Consistency::Latest).await?;
+        Ok((page.items.into_iter().map(|file| file.relative_path).collect(), page.next))
+    };
+    all_items(Some(1_000), fetch).await.map(BTreeSet::from_iter)
 }

@@ -1,4 +1,4 @@
-//! Prints lists that come in pages, for `--limit`, `--page` and `--all`.
+//! Reads and prints lists that come in pages, for `--limit`, `--page` and `--all`.
 
 use plimsoll_client::PageQuery;
 use serde::Serialize;
@@ -14,6 +14,23 @@ pub(crate) enum Layout<Item, const COLUMNS: usize> {
     Lines(fn(&Item) -> String),
     /// A table with this header, after the last page.
     Table([&'static str; COLUMNS], fn(&Item) -> [String; COLUMNS]),
+}
+
+/// The items of all pages. `fetch` returns the items of a page and its `next`.
+pub(crate) async fn all_items<Item, Error>(
+    limit: Option<u32>,
+    fetch: impl AsyncFn(&PageQuery) -> Result<(Vec<Item>, Option<String>), Error>,
+) -> Result<Vec<Item>, Error> {
+    let mut query = PageQuery { limit, page: None };
+    let mut all = Vec::new();
+    loop {
+        let (items, next) = fetch(&query).await?;
+        all.extend(items);
+        if next.is_none() {
+            return Ok(all);
+        }
+        query.page = next;
+    }
 }
 
 /// Prints one page, or all. `split` returns the items of a page and its `next`. JSON is the page, or with `--all` one item a line.

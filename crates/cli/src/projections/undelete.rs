@@ -12,9 +12,7 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{NewTransition, Retirement};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{
-    Client, CursorQuery, Error, PageQuery, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos,
-};
+use plimsoll_client::{Client, CursorQuery, Error, PostOptions, Posted, Precondition, RetryPolicy, UnixNanos};
 use serde_json::{Value, json};
 
 use self::plan::Plan;
@@ -23,6 +21,7 @@ use super::retired::{Life, PAGE_ITEMS, State, count_refs, unreadable, when_and_w
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
+use crate::printer::pagination::all_items;
 
 /// The budget is below the 30 s of `Retry-After` that come with `upgrade-needed`: the command then posts without a time, and does not wait.
 pub(crate) const RETRY: RetryPolicy = RetryPolicy {
@@ -90,17 +89,12 @@ struct Undelete<'a> {
 impl Undelete<'_> {
     async fn retired_since(&self, since: UnixNanos) -> Result<Targets, Failure> {
         let (since, author) = (since.to_text(), self.arguments.author.as_deref());
-        let mut targets = Targets::new();
-        let mut query = PageQuery { limit: Some(PAGE_ITEMS), page: None };
-        loop {
-            let page = self.client.retirements(Some(&since), author, &query).await;
-            let page = page.map_err(|error| unreadable("list the retired artifacts".to_owned(), error))?;
-            targets.extend(page.items.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))));
-            query.page = page.next;
-            if query.page.is_none() {
-                return Ok(targets);
-            }
-        }
+        let fetch = async |query: &_| {
+            self.client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next))
+        };
+        let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
+        let retirements = retirements.map_err(|error| unreadable("list the retired artifacts".to_owned(), error))?;
+        Ok(retirements.into_iter().map(|retirement| (retirement.artifact_id, Some(retirement.stamp))).collect())
     }
 
     async fn one(&self, artifact_id: &str, listed: Option<&str>) -> Result<Outcome, Failure> {

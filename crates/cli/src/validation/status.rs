@@ -8,7 +8,7 @@ use plimsoll_client::{Client, Consistency, PageQuery};
 use super::{NO_QUEUES, warn};
 use crate::failure::Failure;
 use crate::options::PageArguments;
-use crate::printer::pagination::{Layout, print_pages};
+use crate::printer::pagination::{Layout, all_items, print_pages};
 use crate::printer::table::{NOTHING, short, table, to_the_second};
 use crate::printer::{Format, Lines, Printer};
 
@@ -79,16 +79,9 @@ pub(super) async fn all_queues(
     consistency: Consistency,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let mut query = PageQuery::default();
-    let mut queues = Vec::new();
-    loop {
-        let page = client.validation_queues(&query, consistency).await.map_err(Failure::request("list the queues"))?;
-        queues.extend(page.items);
-        query.page = page.next;
-        if query.page.is_none() {
-            break;
-        }
-    }
+    let fetch =
+        async |query: &_| client.validation_queues(query, consistency).await.map(|page| (page.items, page.next));
+    let queues = all_items(None, fetch).await.map_err(Failure::request("list the queues"))?;
     if queues.is_empty() {
         printer.remark(NO_QUEUES);
     }
