@@ -15,7 +15,7 @@ mod warning;
 use std::path::PathBuf;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use plimsoll_client::wire::canonical::Value;
 use plimsoll_client::wire::http::v1::{Package, PackageStatus};
 use plimsoll_client::wire::problem::{Kind, Problem};
@@ -229,12 +229,7 @@ const FILES_AT_ONCE: usize = 16;
 
 /// A progress bar, shown only on a terminal. The printer writes above it.
 fn bar(bytes: u64, doing: &'static str, printer: &Printer) -> ProgressBar {
-    let bar = ProgressBar::with_draw_target(Some(bytes), ProgressDrawTarget::stderr());
-    let template = "{msg} {bar:30} {bytes} of {total_bytes}  {bytes_per_sec}  {eta} left";
-    if let Ok(style) = ProgressStyle::with_template(template) {
-        bar.set_style(style);
-    }
+    let bar = printer.progress_bar(Some(bytes), "{msg} {bar:30} {bytes} of {total_bytes}  {bytes_per_sec}  {eta} left");
     bar.set_message(doing);
-    printer.show(&bar);
     bar
 }

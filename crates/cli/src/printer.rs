@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ValueEnum;
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use plimsoll_client::{Retry, Switch, SwitchReason};
 use serde::Serialize;
 
@@ -132,9 +132,15 @@ impl Printer {
         self.notices.clone()
     }
 
-    /// Shows a bar. Remarks are written above it.
-    pub(crate) fn show(&self, bar: &ProgressBar) {
+    /// Shows a progress bar on a terminal, and nothing elsewhere. `template` is in the syntax of `indicatif`.
+    pub(crate) fn progress_bar(&self, length: Option<u64>, template: &str) -> ProgressBar {
+        let bar = ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr());
+        if let Ok(style) = ProgressStyle::with_template(template) {
+            bar.set_style(style);
+        }
+        // Remarks are written above it.
         self.notices.remarks(|remarks| remarks.bar = Some(bar.clone()));
+        bar
     }
 
     /// Whether people see the answers as they are written.

@@ -26,7 +26,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use plimsoll_client::wire::http::v1::{BatchBody, BatchLine};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{BatchFailure, Client, RetryPolicy};
@@ -89,8 +89,7 @@ pub(crate) async fn import(
     }
     let report = Report::open(arguments.refused.as_deref(), found.as_ref().map(|found| found.progress.report_bytes))?;
     let progress = found.map(|found| found.progress).unwrap_or_default();
-    let bar = progress_bar(source.length_bytes(), progress.position.offset_bytes);
-    printer.show(&bar);
+    let bar = progress_bar(source.length_bytes(), progress.position.offset_bytes, printer);
     let (began, lines_before) = (Instant::now(), progress.position.lines);
     let mut import = Import { client, saved, progress, report, bar, printer };
     while let Some(chunk) = source.next_chunk()? {
@@ -231,15 +230,12 @@ impl Import<'_> {
 }
 
 /// A bar on a terminal, nothing elsewhere.
-fn progress_bar(length_bytes: Option<u64>, position_bytes: u64) -> ProgressBar {
-    let bar = ProgressBar::with_draw_target(length_bytes, ProgressDrawTarget::stderr());
+fn progress_bar(length_bytes: Option<u64>, position_bytes: u64, printer: &Printer) -> ProgressBar {
     let template = match length_bytes {
         Some(_) => "{bar:30} {percent:>3} %  {msg}  {eta} left",
         None => "{spinner} {bytes}  {msg}",
     };
-    if let Ok(style) = ProgressStyle::with_template(template) {
-        bar.set_style(style);
-    }
+    let bar = printer.progress_bar(length_bytes, template);
     bar.set_position(position_bytes);
     bar.reset_eta();
     bar

@@ -1,6 +1,6 @@
 //! What `track` tells: progress and remarks on the error output, and one line as its answer.
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use serde::Serialize;
 use serde_json::json;
 
@@ -36,11 +36,7 @@ pub(super) struct Totals {
 
 impl<'a> Report<'a> {
     pub(super) fn begin(arguments: &'a TrackArguments, printer: &'a mut Printer) -> Self {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-        if let Ok(style) = ProgressStyle::with_template("{bar:30} {msg}") {
-            bar.set_style(style);
-        }
-        printer.show(&bar);
+        let bar = printer.progress_bar(None, "{bar:30} {msg}");
         Self { arguments, printer, progress: Progress(bar) }
     }
 
