@@ -73,15 +73,7 @@ impl Content {
 
 /// The digest of a file, and its length.
 pub(super) fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
-    let mut file = File::open(path).map_err(|error| cannot_read(path, &error))?;
-    let (mut hasher, mut size, mut buffer) = (blake3::Hasher::new(), 0, vec![0; 256 << 10]);
-    loop {
-        match file.read(&mut buffer).map_err(|error| cannot_read(path, &error))? {
-            0 => return Ok((Digest::new(*hasher.finalize().as_bytes()), size)),
-            read => {
-                hasher.update(&buffer[..read]);
-                size += read as u64;
-            }
-        }
-    }
+    let mut hasher = blake3::Hasher::new();
+    File::open(path).and_then(|file| hasher.update_reader(file)).map_err(|error| cannot_read(path, &error))?;
+    Ok((Digest::new(*hasher.finalize().as_bytes()), hasher.count()))
 }

@@ -150,16 +150,9 @@ impl Source {
 
     /// Reads over what was imported before; refuses a file that has changed there.
     pub(super) fn skip_to(&mut self, position: &Position) -> Result<(), Failure> {
-        while self.place.offset_bytes < position.offset_bytes {
-            let buffer = self.reader.fill_buf().context("cannot read the file")?;
-            if buffer.is_empty() {
-                break;
-            }
-            let left = usize::try_from(position.offset_bytes - self.place.offset_bytes).unwrap_or(usize::MAX);
-            let taken = buffer.len().min(left);
-            self.place.pass(&buffer[..taken]);
-            self.reader.consume(taken);
-        }
+        let mut imported = self.reader.by_ref().take(position.offset_bytes.saturating_sub(self.place.offset_bytes));
+        self.place.offset_bytes +=
+            std::io::copy(&mut imported, &mut self.place.digest).context("cannot read the file")?;
         self.place.lines = position.lines;
         if self.place.position() == *position {
             return Ok(());
