@@ -22,11 +22,11 @@ mod storage;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use anyhow::Context as _;
 use clap::Args;
 use plimsoll_node::EngineKind;
 
 use self::storage::Location;
+use crate::commands::block_on;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::Printer;
@@ -86,7 +86,7 @@ pub(crate) struct RestoreArguments {
 pub(crate) fn backup(arguments: &BackupArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
     let BackupArguments { destination, keep, full } = arguments;
     let options = saving::Options { keep: *keep, is_full: *full };
-    run(saving::save(destination, options, global, printer))
+    block_on(saving::save(destination, options, global, printer))
 }
 
 pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
@@ -103,13 +103,13 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
         if_empty,
     } = arguments;
     if *list {
-        return run(restoring::list(source, printer));
+        return block_on(restoring::list(source, printer));
     }
     if *if_empty && plimsoll_node::restore::has_store(data_dir) {
         printer.remark(format!("{} already has data: nothing is restored", data_dir.display()));
         return Ok(());
     }
-    run(async {
+    block_on(async {
         let chosen = restoring::Backup::open(source, backup.as_deref()).await?;
         comparison::print(chosen.point(), compare, global, printer).await?;
         if *check {
@@ -120,12 +120,4 @@ pub(crate) fn restore(arguments: &RestoreArguments, global: &Global, printer: &m
             chosen.restore(target, printer).await
         }
     })
-}
-
-fn run(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the runtime")?
-        .block_on(command)
 }

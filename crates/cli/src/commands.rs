@@ -47,15 +47,18 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Export(arguments) => export::export(arguments, printer),
         Command::Tls(command) => tls::tls(command, printer),
         Command::Bench(bench) => bench::run(bench, global, printer),
-        Command::Data(command) => {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.context("cannot start the runtime")?.block_on(async {
-                let client = client_for(command, global, printer.notices())?;
-                let client = if works_across_nodes(command) { client } else { client.sticky() };
-                ask(&client, command, global, printer).await
-            })
-        }
+        Command::Data(command) => block_on(async {
+            let client = client_for(command, global, printer.notices())?;
+            let client = if works_across_nodes(command) { client } else { client.sticky() };
+            ask(&client, command, global, printer).await
+        }),
     }
+}
+
+/// Runs a command on a runtime with one thread.
+pub(crate) fn block_on<Value>(command: impl Future<Output = Result<Value, Failure>>) -> Result<Value, Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.context("cannot start the runtime")?.block_on(command)
 }
 
 fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, ConfigError> {

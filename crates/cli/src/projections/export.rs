@@ -3,12 +3,12 @@
 use std::iter::once;
 use std::path::PathBuf;
 
-use anyhow::Context as _;
 use clap::Args;
 use plimsoll_node::EngineKind;
 use plimsoll_node::export::{ExportError, Exported, export as export_directory};
 use serde_json::json;
 
+use crate::commands::block_on;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::printer::{Lines, Printer};
@@ -31,10 +31,8 @@ pub(crate) struct ExportArguments {
 pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Result<(), Failure> {
     let ExportArguments { folder, data_dir, engine } = arguments;
     own_files::keep(data_dir);
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
-    let exported = runtime.block_on(export_directory(data_dir, *engine, folder));
-    let Exported { transitions, files } = exported.map_err(|error| failure(&error))?;
+    let exporting = async { export_directory(data_dir, *engine, folder).await.map_err(|error| failure(&error)) };
+    let Exported { transitions, files } = block_on(exporting)?;
     printer.answer(&json!({"transitions": transitions, "files": files}), || {
         let files = files.iter().map(|file| format!("  {}", file.display()));
         once(format!("exported {transitions} transitions")).chain(files).collect::<Lines>()
