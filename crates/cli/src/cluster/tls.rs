@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use self::new_files::{NewFile, write_new};
 use crate::failure::Failure;
+use crate::printer::table::to_the_second;
 use crate::printer::{Lines, Printer};
 
 /// What `tls` does.
@@ -106,7 +107,7 @@ fn ca(arguments: &CaArguments, printer: &mut Printer) -> Result<(), Failure> {
     write_new(out, &[NewFile::secret(CA_KEY_FILE, &issued.key_pem), NewFile::open(CA_FILE, &issued.certificate_pem)])?;
     let answer = json!({"directory": out, "files": [CA_FILE, CA_KEY_FILE], "name": name, "not_after": issued.not_after.to_text()});
     printer.answer(&answer, || {
-        let until = short(&issued.not_after.to_text());
+        let until = to_the_second(&issued.not_after.to_text());
         format!("created {CA_FILE} and {CA_KEY_FILE} in {}, valid until {until}", out.display())
     })?;
     printer.remark(format!("Anyone who has {CA_KEY_FILE} can add nodes to the cluster: do not store it on the nodes."));
@@ -131,7 +132,7 @@ fn node(arguments: &NodeArguments, printer: &mut Printer) -> Result<(), Failure>
     let files = [CA_FILE, NODE_FILE, NODE_KEY_FILE];
     let answer = json!({"directory": out, "files": files, "hosts": hosts, "not_after": issued.not_after.to_text()});
     printer.answer(&answer, || {
-        let (hosts, until) = (hosts.join(", "), short(&issued.not_after.to_text()));
+        let (hosts, until) = (hosts.join(", "), to_the_second(&issued.not_after.to_text()));
         format!("created {NODE_FILE} and {NODE_KEY_FILE} in {} for {hosts}, valid until {until}", out.display())
     })
 }
@@ -167,7 +168,7 @@ fn text(described: &Described) -> Vec<String> {
     if !certificate.names.is_empty() {
         text.push(format!("  hosts    {}", certificate.names.join(", ")));
     }
-    let [from, until] = [certificate.not_before, certificate.not_after].map(|at| short(&at.to_text()));
+    let [from, until] = [certificate.not_before, certificate.not_after].map(|at| to_the_second(&at.to_text()));
     text.push(format!("  valid    {from} to {until}: {}", left(*days_left, *warning)));
     text.push(format!("  sha-256  {}", certificate.fingerprint));
     text
@@ -186,11 +187,6 @@ fn left(days: i64, warning: Option<Severity>) -> String {
         Some(Severity::Critical) => format!("{days}, RENEW IT NOW"),
         Some(Severity::Expired) => "EXPIRED".to_owned(),
     }
-}
-
-/// A time to the second: certificates know no fractions of one.
-fn short(text: &str) -> String {
-    format!("{}Z", text.split('.').next().unwrap_or(text))
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
