@@ -1,7 +1,5 @@
 //! Why a command failed: what was tried, why it failed, what to do.
 
-use std::fmt;
-
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Cause, ConfigError, Error, Outcome};
 use serde_json::{Value, json};
@@ -99,19 +97,12 @@ impl From<anyhow::Error> for Failure {
 
 /// A server that cannot be reached, or that stopped answering; a part of [`Failure`] that can travel in an
 /// [`anyhow::Error`].
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{detail}")]
 pub(crate) struct Unreachable {
     /// Which one, and how it failed.
     pub(crate) detail: String,
 }
-
-impl fmt::Display for Unreachable {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.detail)
-    }
-}
-
-impl std::error::Error for Unreachable {}
 
 impl Failure {
     /// Makes a failure of a request's error.

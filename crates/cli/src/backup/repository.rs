@@ -3,7 +3,6 @@
 //! A manifest is written after its objects and deleted before them, so every backup that is listed is whole.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use bytes::Bytes;
@@ -25,16 +24,9 @@ pub(super) const OBJECTS_AT_ONCE: usize = 8;
 const NAME_DIGITS: usize = 12;
 
 /// The storage works, and a file in it is damaged or missing. Any other error may be an outage.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(super) struct Lost(String);
-
-impl fmt::Display for Lost {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Lost {}
 
 pub(super) struct Repository(pub(super) Storage);
 

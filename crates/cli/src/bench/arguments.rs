@@ -181,7 +181,7 @@ pub(crate) struct CompareArguments {
 impl LoadArguments {
     /// How requests are offered.
     pub(crate) fn offered(&self) -> Load {
-        self.rate.map_or(Load::Closed, Load::Open)
+        self.rate.map_or(Load::Closed, |rate| Load::Open { rate })
     }
 }
 

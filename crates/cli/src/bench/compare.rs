@@ -163,7 +163,7 @@ impl Comparison {
         for round in 0..arguments.rounds {
             let mut pace = NonZeroU64::MIN;
             for case in Case::ALL {
-                let load = if case == Case::PostPaced { Load::Open(pace) } else { Load::Closed };
+                let load = if case == Case::PostPaced { Load::Open { rate: pace } } else { Load::Closed };
                 let mut sample = |side| Sample::new(&measure(case, side, load)?);
                 let (node, floor) = if round.is_multiple_of(2) {
                     let floor = sample(Side::Floor)?;

@@ -38,31 +38,23 @@ pub(crate) struct Answer<'a> {
 }
 
 /// Why there is no answer. What became of the request at the server is unknown, except after [`Failure::Connect`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     /// No connection could be made; the request was not sent.
+    #[error("cannot connect: {0}")]
     Connect(io::ErrorKind),
     /// The answer was not whole in time.
+    #[error("timed out")]
     Timeout,
     /// The server closed the connection before the answer was whole.
+    #[error("connection closed before the answer was whole")]
     Closed,
     /// Reading or writing failed.
+    #[error("connection failed: {0}")]
     Io(io::ErrorKind),
     /// The answer cannot be read.
+    #[error("malformed answer: {0}")]
     Malformed(Malformed),
-}
-
-impl Failure {
-    /// What failed, for a report.
-    pub(crate) fn describe(self) -> String {
-        match self {
-            Self::Connect(kind) => format!("cannot connect: {kind}"),
-            Self::Timeout => "timed out".to_owned(),
-            Self::Closed => "connection closed before the answer was whole".to_owned(),
-            Self::Io(kind) => format!("connection failed: {kind}"),
-            Self::Malformed(malformed) => malformed.describe().to_owned(),
-        }
-    }
 }
 
 /// A connection to a server, made again after each failure.

@@ -128,7 +128,7 @@ fn count_response(
             if accepted == sent.items { RequestOutcome::Accepted } else { RequestOutcome::Unclear }
         }
         Err(failure) => {
-            lane.fail(failure.describe());
+            lane.fail(failure.to_string());
             if *failure == Failure::Timeout {
                 lane.took(done - sent.due);
             }
@@ -217,7 +217,7 @@ mod tests {
     }
 
     fn open(rate: u64) -> Load {
-        Load::Open(NonZeroU64::new(rate).unwrap())
+        Load::Open { rate: NonZeroU64::new(rate).unwrap() }
     }
 
     fn millis(statistics: &Statistics, quantile: f64) -> u64 {

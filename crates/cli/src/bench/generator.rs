@@ -138,7 +138,7 @@ struct Connected {
 
 /// The error of a run that never began. An answer that cannot be read is not one that may come later.
 pub(crate) fn cannot_begin(target: &Target, failure: Failure) -> anyhow::Error {
-    let detail = format!("{}: {}", target.url, failure.describe());
+    let detail = format!("{}: {failure}", target.url);
     match failure {
         Failure::Malformed(_) => anyhow!(detail),
         _ => Unreachable { detail }.into(),

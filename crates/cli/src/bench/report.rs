@@ -21,7 +21,7 @@ pub(crate) struct Report {
     pub(crate) url: String,
     /// How requests were offered.
     #[serde(rename = "loop")]
-    pub(crate) offered: Offered,
+    pub(crate) offered: Load,
     pub(crate) connections: u32,
     /// Threads of the generator.
     pub(crate) threads: u32,
@@ -35,19 +35,6 @@ pub(crate) struct Report {
     pub(crate) generator_cpu_seconds: Option<f64>,
     /// Each operation that was asked for.
     pub(crate) operations: Vec<OperationReport>,
-}
-
-/// How requests were offered, and so what latency means.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-pub(crate) enum Offered {
-    /// At a fixed rate; latency counts from the scheduled time.
-    Open {
-        /// Requests a second.
-        rate: u64,
-    },
-    /// As fast as answers come; latency is service time.
-    Closed,
 }
 
 /// The result for one operation.
@@ -107,10 +94,7 @@ impl Report {
         });
         Self {
             url: run.target.url.clone(),
-            offered: match run.load {
-                Load::Open(rate) => Offered::Open { rate: rate.get() },
-                Load::Closed => Offered::Closed,
-            },
+            offered: run.load,
             connections: run.connections,
             threads: run.threads,
             artifacts,
@@ -166,10 +150,10 @@ impl Latency {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.offered {
-            Offered::Open { rate } => {
+            Load::Open { rate } => {
                 write!(f, "open loop: {rate} requests/s offered; latency counts from the scheduled time")?;
             }
-            Offered::Closed => write!(f, "closed loop: as fast as answers come; latency is service time")?,
+            Load::Closed => write!(f, "closed loop: as fast as answers come; latency is service time")?,
         }
         write!(f, "\n{}, {} connections, {} threads, ", self.url, self.connections, self.threads)?;
         writeln!(
@@ -230,7 +214,7 @@ mod tests {
     use super::super::statistics::Statistics;
     use super::*;
 
-    fn report(offered: Offered) -> Report {
+    fn report(offered: Load) -> Report {
         let mut statistics = Statistics::new().unwrap();
         let lane = statistics.lane_mut(Operation::Post);
         for micros in 1..=1_000 {
@@ -259,7 +243,7 @@ mod tests {
 
     #[test]
     fn percentiles_and_rates_match_the_recorded_samples() {
-        let report = report(Offered::Closed);
+        let report = report(Load::Closed);
         let post = &report.operations[0];
         let Latency { p50, p90, p99, p999, max } = post.latency_us;
         for (measured, expected) in [(p50, 500.0), (p90, 900.0), (p99, 990.0), (p999, 999.0), (max, 1_000.0)] {
@@ -272,7 +256,7 @@ mod tests {
 
     #[test]
     fn the_text_report_shows_the_loop_type_and_the_errors() {
-        let text = report(Offered::Open { rate: 500 }).to_string();
+        let text = report(Load::Open { rate: 500.try_into().unwrap() }).to_string();
         for part in [
             "open loop: 500 requests/s",
             "10.0 µs a request",
@@ -282,15 +266,15 @@ mod tests {
         ] {
             assert!(text.contains(part), "{part:?} in {text}");
         }
-        assert!(report(Offered::Closed).to_string().starts_with("closed loop"));
+        assert!(report(Load::Closed).to_string().starts_with("closed loop"));
         assert!(!text.contains("generator was overloaded"));
-        let busy = Report { generator_cpu_seconds: Some(0.49), ..report(Offered::Closed) };
+        let busy = Report { generator_cpu_seconds: Some(0.49), ..report(Load::Closed) };
         assert!(busy.to_string().contains("generator was overloaded"));
     }
 
     #[test]
     fn the_json_has_the_same_numbers() {
-        let json = serde_json::to_value(report(Offered::Open { rate: 500 })).unwrap();
+        let json = serde_json::to_value(report(Load::Open { rate: 500.try_into().unwrap() })).unwrap();
         assert_eq!(json["loop"]["kind"], "open");
         assert_eq!(json["loop"]["rate"], 500);
         assert_eq!(json["operations"][0]["refused"][0]["status"], 503);

@@ -16,43 +16,35 @@ const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 const READ_BYTES: usize = 4 * 1024;
 
 /// Bytes that are not an answer the generator can read. The connection is of no further use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Malformed {
     /// The head is no HTTP/1.x head.
+    #[error("not an HTTP/1.x head")]
     Head,
     /// The head does not end within the bound.
+    #[error("head over 16 KiB")]
     LongHead,
     /// A `Content-Length` that is not a number, or two that differ.
+    #[error("unreadable Content-Length")]
     ContentLength,
     /// A `Transfer-Encoding` other than `chunked`.
+    #[error("Transfer-Encoding other than chunked")]
     TransferEncoding,
     /// Neither `Content-Length` nor `chunked`, so the body would end with the connection.
+    #[error("neither Content-Length nor chunked")]
     Unframed,
     /// A chunk's size cannot be read, or its data does not end where it says.
+    #[error("broken chunk")]
     Chunk,
     /// The body is over the bound.
+    #[error("body over 64 MiB")]
     LongBody,
     /// More bytes than one answer, though one request was sent.
+    #[error("bytes after its end")]
     Surplus,
     /// An interim (1xx) answer.
+    #[error("interim (1xx) status")]
     Interim,
-}
-
-impl Malformed {
-    /// What is wrong, for a report.
-    pub(crate) fn describe(self) -> &'static str {
-        match self {
-            Self::Head => "malformed answer: not an HTTP/1.x head",
-            Self::LongHead => "malformed answer: head over 16 KiB",
-            Self::ContentLength => "malformed answer: unreadable Content-Length",
-            Self::TransferEncoding => "malformed answer: Transfer-Encoding other than chunked",
-            Self::Unframed => "malformed answer: neither Content-Length nor chunked",
-            Self::Chunk => "malformed answer: broken chunk",
-            Self::LongBody => "malformed answer: body over 64 MiB",
-            Self::Surplus => "malformed answer: bytes after its end",
-            Self::Interim => "malformed answer: interim (1xx) status",
-        }
-    }
 }
 
 /// Whether the answer is whole.

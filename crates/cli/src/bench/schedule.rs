@@ -11,6 +11,7 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
+use serde::Serialize;
 use tokio::time::Instant;
 
 /// Above this rate connections wake on a grid. Waking for each request takes some 20 µs of processor time, so a thread
@@ -20,10 +21,11 @@ const GRID_ABOVE_RATE: u64 = 20_000;
 const GRID: Duration = Duration::from_micros(50);
 
 /// How requests are offered to the server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
 pub(crate) enum Load {
     /// This many requests a second over all connections, whether or not answers come.
-    Open(NonZeroU64),
+    Open { rate: NonZeroU64 },
     /// On each connection the next request once the answer to the last has come.
     Closed,
 }
@@ -74,7 +76,7 @@ impl Schedule {
     pub(crate) fn new(load: Load, start: Instant, connection: usize, connections: usize) -> Self {
         match load {
             Load::Closed => Self::Closed,
-            Load::Open(rate) => {
+            Load::Open { rate } => {
                 Self::Open(OpenSchedule { start, rate, connections: connections as u64, next: connection as u64 })
             }
         }
@@ -114,7 +116,7 @@ mod tests {
     use super::*;
 
     fn open(rate: u64) -> Load {
-        Load::Open(NonZeroU64::new(rate).unwrap())
+        Load::Open { rate: NonZeroU64::new(rate).unwrap() }
     }
 
     #[test]
