@@ -4,8 +4,9 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use plimsoll_domain::history::{Change, Difference, Direction, Number};
 use plimsoll_domain::ledger::environments::EnvironmentName;
 use plimsoll_domain::ledger::validation::CommitId;
@@ -116,12 +117,8 @@ impl Commenter {
         Ok(())
     }
 
-    fn overdue(&self) -> MutexGuard<'_, BTreeMap<Number, CommitId>> {
-        self.overdue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn postpone(&self, comparer: &Comparer, pending: &[Pending]) {
-        self.overdue().extend(pending.iter().map(|one| (one.number, comparer.history.id(one.change.commit))));
+        self.overdue.lock().extend(pending.iter().map(|one| (one.number, comparer.history.id(one.change.commit))));
     }
 
     async fn retry_overdue(&self, context: &Context, comparer: &Comparer) -> Result<(), PassError> {
@@ -129,9 +126,9 @@ impl Commenter {
             let change = Change { commit: comparer.history.find(merge.as_str())?, number: Some(*number) };
             Some(Pending { change, number: *number, if_missing: IfMissing::Skip })
         };
-        let mut pending: Vec<_> = self.overdue().iter().filter_map(edit).collect();
+        let mut pending: Vec<_> = self.overdue.lock().iter().filter_map(edit).collect();
         let outcome = if pending.is_empty() { Ok(()) } else { self.pass(context, comparer, &mut pending).await };
-        self.overdue().clear();
+        self.overdue.lock().clear();
         self.postpone(comparer, &pending);
         outcome
     }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 
 use crate::metrics::text_format::{counter, gauge};
@@ -56,7 +56,7 @@ impl GithubMetrics {
 
     /// Notes how many requests a tenant's token has left, as GitHub reports.
     pub(crate) fn has_left(&self, tenant: &TenantId, requests: u64) {
-        self.remaining.lock().unwrap_or_else(PoisonError::into_inner).insert(tenant.clone(), requests);
+        self.remaining.lock().insert(tenant.clone(), requests);
     }
 
     pub(crate) fn render(&self, text: &mut String) {
@@ -64,7 +64,7 @@ impl GithubMetrics {
             Outcome::ALL.map(|(outcome, name)| (name, self.requests[outcome as usize].load(Ordering::Relaxed)));
         counter(text, "plimsoll_github_requests_total", "Requests to GitHub's API by their outcome.")
             .by("outcome", requests);
-        let remaining = self.remaining.lock().unwrap_or_else(PoisonError::into_inner);
+        let remaining = self.remaining.lock();
         if !remaining.is_empty() {
             gauge(
                 text,

@@ -6,9 +6,10 @@
 //! Bodies of up to [`FREE_BYTES`] are not counted: the number of connections bounds those. So most requests never meet the bound.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_wire::problem::Kind;
 
@@ -42,13 +43,9 @@ struct Taken {
 }
 
 impl BodyMemory {
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// How many bytes are taken.
     pub(crate) fn bytes(&self) -> usize {
-        self.taken().bytes
+        self.0.lock().bytes
     }
 
     /// Memory for a body that a tenant's token came with.
@@ -80,7 +77,7 @@ impl BodyReservation {
     pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), ApiError> {
         let more = bytes.saturating_sub(self.bytes);
         let most = self.most();
-        let mut taken = self.memory.taken();
+        let mut taken = self.memory.0.lock();
         let of_sender = taken.of_senders.get(&self.sender).copied().unwrap_or_default();
         if of_sender + more > most || taken.bytes + more > BYTES_MAX {
             return Err(overloaded("the bodies of requests use all memory that this node has for them"));
@@ -93,7 +90,7 @@ impl BodyReservation {
 
     /// Whether the body takes memory that others are likely to need.
     pub(crate) fn is_scarce(&self) -> bool {
-        let taken = self.memory.taken();
+        let taken = self.memory.0.lock();
         self.bytes > 0 && taken.of_senders.get(&self.sender).is_some_and(|bytes| *bytes > self.most() / 2)
     }
 
@@ -107,7 +104,7 @@ impl Drop for BodyReservation {
         if self.bytes == 0 {
             return;
         }
-        let mut taken = self.memory.taken();
+        let mut taken = self.memory.0.lock();
         taken.bytes -= self.bytes;
         if let Some(of_sender) = taken.of_senders.get_mut(&self.sender) {
             *of_sender -= self.bytes;
@@ -145,6 +142,6 @@ mod tests {
         assert!(!other.is_scarce());
         assert!(memory.of_tenant(&c).grow_to(1).is_err(), "there is no more for anyone");
         drop((first, second, anonymous, other));
-        assert_eq!((memory.bytes(), memory.taken().of_senders.len()), (0, 0));
+        assert_eq!((memory.bytes(), memory.0.lock().of_senders.len()), (0, 0));
     }
 }

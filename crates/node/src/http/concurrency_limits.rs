@@ -1,9 +1,10 @@
 //! Limits the number of concurrent long-running requests, in total and for each tenant.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -94,7 +95,7 @@ impl ConcurrencyLimit {
 
     /// The same for a request that may have no token.
     pub(crate) fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
-        let mut callers = lock(&self.callers);
+        let mut callers = self.callers.lock();
         let taken = callers.get(caller).copied().unwrap_or_default();
         let most = self.max / TENANT_PART;
         if taken >= most {
@@ -122,7 +123,7 @@ impl ConcurrencyLimit {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let mut callers = lock(&self.callers);
+        let mut callers = self.callers.lock();
         if let Some(taken) = callers.get_mut(&self.caller) {
             *taken -= 1;
             if *taken == 0 {
@@ -130,11 +131,6 @@ impl Drop for Permit {
             }
         }
     }
-}
-
-/// Nothing panics between two changes of the numbers, so they hold whatever the lock says.
-fn lock(callers: &Mutex<BTreeMap<Caller, usize>>) -> MutexGuard<'_, BTreeMap<Caller, usize>> {
-    callers.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -159,7 +155,7 @@ mod tests {
         drop(places.remove(0));
         assert_eq!((kind("a"), kind("c")), (None, None));
         drop(places);
-        assert!(lock(&bound.callers).is_empty());
+        assert!(bound.callers.lock().is_empty());
     }
 
     #[test]

@@ -7,13 +7,14 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
+use parking_lot::Mutex;
 use plimsoll_cluster::net::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
@@ -67,7 +68,7 @@ impl Activity {
 
     /// For how long a write has been waiting for the client, if one is.
     pub(crate) fn held_up_for(&self) -> Option<Duration> {
-        self.held_up.lock().unwrap_or_else(PoisonError::into_inner).map(|since| since.elapsed())
+        self.held_up.lock().map(|since| since.elapsed())
     }
 
     /// Closes the connection, and drops the output that is not written yet.
@@ -222,7 +223,7 @@ impl MonitoredStream {
     fn count(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         if self.is_held_up != written.is_pending() {
             self.is_held_up = written.is_pending();
-            *self.activity.held_up.lock().unwrap_or_else(PoisonError::into_inner) = self.is_held_up.then(Instant::now);
+            *self.activity.held_up.lock() = self.is_held_up.then(Instant::now);
         }
         if written.is_ready() {
             self.activity.sign();

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use governor::clock::Clock;
 use governor::middleware::NoOpMiddleware;
 use governor::state::{InMemoryState, NotKeyed};
 use governor::{Quota, RateLimiter};
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, sleep_until};
@@ -62,7 +63,7 @@ impl RateLimits {
 
     fn bucket(&self, tenant: Option<&TenantId>) -> Option<Arc<Bucket>> {
         let quota = self.quota?;
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         let new = || Arc::new(Bucket::direct_with_clock(quota, self.clock.clone()));
         Some(Arc::clone(buckets.entry(tenant.cloned()).or_insert_with(new)))
     }

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::header;
 use http_body::{Body as _, Frame, SizeHint};
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::blobs::pieces::PIECE_BYTES;
 
@@ -68,18 +69,14 @@ pub(crate) enum WhenFull {
 struct IsCounted;
 
 impl ResponseMemory {
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// How many bytes are taken.
     pub(crate) fn bytes(&self) -> usize {
-        self.taken().bytes
+        self.0.lock().bytes
     }
 
     /// How many connections were closed to make room.
     pub(crate) fn evictions(&self) -> u64 {
-        self.taken().evictions
+        self.0.lock().evictions
     }
 
     /// Counts a response until the HTTP library has written it. `recipient` is called only if it is large, or a stream.
@@ -107,7 +104,7 @@ impl ResponseMemory {
     }
 
     fn reserve(&self, recipient: &Recipient, bytes: usize, when_full: WhenFull) -> Option<Arc<Reservation>> {
-        let mut taken = self.taken();
+        let mut taken = self.0.lock();
         if !taken.make_room(&recipient.holder, bytes, when_full) && when_full == WhenFull::Refuse {
             return None;
         }
@@ -200,7 +197,7 @@ struct Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.memory.taken().remove(self.number);
+        self.memory.0.lock().remove(self.number);
     }
 }
 

@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -73,7 +74,7 @@ impl Turns {
     }
 
     fn of(&self, caller: &Caller) -> Arc<Semaphore> {
-        let mut callers = self.of_callers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut callers = self.of_callers.lock();
         Arc::clone(callers.entry(caller.clone()).or_insert_with(|| Arc::new(Semaphore::new(CALLER_TURNS_MAX))))
     }
 }

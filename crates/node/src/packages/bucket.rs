@@ -1,7 +1,7 @@
 //! The settings and the HTTP client of an S3-compatible bucket, which stores the files of packages for all members.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, io};
@@ -20,6 +20,7 @@ use object_store::client::{
 };
 use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
+use parking_lot::Mutex;
 use plimsoll_cluster::net::{Connector, Tcp};
 use plimsoll_dial::https::Https;
 use tokio::time::{Instant, Sleep, sleep, timeout};
@@ -247,7 +248,7 @@ impl ConnectionPool {
     /// A connection that is free, or a new one.
     async fn connection(&self, host: &str, port: u16) -> Result<SendRequest<HttpRequestBody>, HttpError> {
         let free = || {
-            let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut kept = self.kept.lock();
             kept.retain(|kept| !kept.connection.is_closed() && kept.used.elapsed() < IDLE_MAX);
             let place = kept.iter().position(|kept| kept.connection.is_ready())?;
             Some(kept.swap_remove(place).connection)
@@ -277,7 +278,7 @@ impl ConnectionPool {
         let mut requests = self.connection(authority.host(), port).await?;
         requests.ready().await.map_err(broken)?;
         let answer = requests.send_request(request).await.map_err(broken)?;
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         if kept.len() < KEPT_MAX {
             // It is free once the answer was read.
             kept.push(PooledConnection { connection: requests, used: Instant::now() });

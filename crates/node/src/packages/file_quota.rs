@@ -2,9 +2,10 @@
 //! for three hours those of refused files.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_store::ledger::{Ledger, LedgerError};
@@ -86,7 +87,7 @@ impl Reservations {
 impl FileQuota {
     /// The only access to the reservations. Debug builds check them after each step.
     fn update<T>(&self, step: impl FnOnce(&mut Reservations) -> T) -> T {
-        let mut reservations = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reservations = self.0.lock();
         let result = step(&mut reservations);
         // Reservations are dropped while a panic unwinds, and a second panic would abort.
         if cfg!(debug_assertions) && !std::thread::panicking() {
@@ -226,7 +227,7 @@ mod tests {
         let panics = |change: fn(&mut Reserved)| {
             let quota = Arc::new(FileQuota::default());
             let whole = quota.begin(&TenantId::parse("acme").unwrap(), None);
-            std::panic::catch_unwind(move || whole.split(0).change(change)).is_err()
+            std::panic::catch_unwind(std::panic::AssertUnwindSafe(move || whole.split(0).change(change))).is_err()
         };
         assert!(!panics(|part| part.bytes = u64::MAX));
         assert!(panics(|part| part.tenant = TenantId::parse("other").unwrap()));

@@ -3,7 +3,7 @@
 //! The first request reads them from the ledger's state. Later requests read only the events since.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::history::has_version;
@@ -28,7 +28,7 @@ const PACKAGE_PAGE: usize = 100;
 const PRODUCERS_MAX: usize = 1_000;
 
 #[derive(Default)]
-pub(crate) struct PackageIndex(std::sync::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
+pub(crate) struct PackageIndex(parking_lot::Mutex<BTreeMap<TenantId, Arc<Mutex<Builds>>>>);
 
 /// The index of one tenant.
 #[derive(Default)]
@@ -82,8 +82,7 @@ impl PackageIndex {
         ledger: &Consensus,
         tenant: &TenantId,
     ) -> Result<OwnedMutexGuard<Builds>, LedgerError> {
-        let builds =
-            Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default());
+        let builds = Arc::clone(self.0.lock().entry(tenant.clone()).or_default());
         let mut builds = builds.lock_owned().await;
         // Read first: a package that changes meanwhile is read again by the next request.
         let id = ledger.id();

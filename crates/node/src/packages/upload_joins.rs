@@ -2,11 +2,11 @@
 //! its result.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::Sequence;
 use plimsoll_domain::ledger::packages::{Blob, UploadId};
@@ -40,10 +40,6 @@ type Joining = Shared<BoxFuture<'static, Result<Joined, ApiError>>>;
 pub(crate) struct UploadJoins(Mutex<BTreeMap<Name, (Joining, Instant)>>);
 
 impl UploadJoins {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<Name, (Joining, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits for the join of an upload, which is begun if it was not, or if it has failed.
     pub(crate) async fn join(
         &self,
@@ -51,7 +47,7 @@ impl UploadJoins {
         work: impl Future<Output = Result<Joined, ApiError>> + Send + 'static,
     ) -> Result<Joined, ApiError> {
         let joining = {
-            let mut all = self.all();
+            let mut all = self.0.lock();
             let is_full = all.len() >= JOINS_MAX;
             all.retain(|_, (joining, begun)| match joining.clone().now_or_never() {
                 None => true,
@@ -70,7 +66,7 @@ impl UploadJoins {
     /// Forgets the join of an upload that has ended. Returns what it has stored beside the parts.
     pub(crate) fn forget(&self, tenant: &TenantId, upload: UploadId) -> Option<Blob> {
         let mut joined = None;
-        self.all().retain(|(of, id, _), (joining, _)| {
+        self.0.lock().retain(|(of, id, _), (joining, _)| {
             let is_other = of != tenant || *id != upload;
             if !is_other
                 && let Some(Ok(whole)) = joining.clone().now_or_never()

@@ -1,9 +1,9 @@
 //! The lease to append to an upload on this node. The latest request takes it over, because an older one may hang.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::UploadId;
 use tokio::sync::watch;
@@ -22,14 +22,10 @@ pub(crate) struct UploadLeases(Mutex<Holders>);
 pub(crate) struct UploadLease(watch::Receiver<bool>);
 
 impl UploadLeases {
-    fn holders(&self) -> MutexGuard<'_, Holders> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Grants a lease, and revokes the previous one.
     pub(crate) fn acquire(&self, tenant: &TenantId, upload: UploadId) -> UploadLease {
         let (holder, lease) = watch::channel(false);
-        let mut holders = self.holders();
+        let mut holders = self.0.lock();
         holders.retain(|_, holder| !holder.is_closed());
         holders.insert((tenant.clone(), upload), holder);
         UploadLease(lease)
@@ -37,7 +33,7 @@ impl UploadLeases {
 
     /// Revokes the lease, if there is one, and waits until its holder has finished.
     pub(crate) async fn end(&self, tenant: &TenantId, upload: UploadId) {
-        let holder = self.holders().remove(&(tenant.clone(), upload));
+        let holder = self.0.lock().remove(&(tenant.clone(), upload));
         if let Some(holder) = holder {
             holder.send_replace(true);
             let _ = timeout(ENDING_TIME_MAX, holder.closed()).await;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::Label;
@@ -28,13 +29,13 @@ impl Sources {
             error: None,
         };
         let id = (tenant.clone(), kind, name.to_owned());
-        Arc::clone(lock(&self.0).entry(id).or_insert_with(|| Arc::new(SourceHealth(Mutex::new(new())))))
+        Arc::clone(self.0.lock().entry(id).or_insert_with(|| Arc::new(SourceHealth(Mutex::new(new())))))
     }
 
     /// A node that no longer leads no longer polls, so it does not show the errors of its last polls.
     pub(crate) fn status(&self, ledger: Option<&Consensus>) -> Vec<SourceStatus> {
         let polls = ledger.is_some_and(Consensus::leads);
-        let mut sources: Vec<SourceStatus> = lock(&self.0).values().map(|health| lock(&health.0).clone()).collect();
+        let mut sources: Vec<SourceStatus> = self.0.lock().values().map(|health| health.0.lock().clone()).collect();
         for idle in sources.iter_mut().filter(|source| !polls && source.kind() != SourceKind::Webhook) {
             idle.error = None;
         }
@@ -44,7 +45,7 @@ impl Sources {
 
 impl SourceHealth {
     pub(crate) fn delivered(&self, now: UnixNanos) {
-        let mut status = lock(&self.0);
+        let mut status = self.0.lock();
         status.delivered_at = Some(now.to_text());
         if status.error.take().is_some() {
             tracing::info!(tenant = status.tenant, kind = status.kind, source = status.name, "a source delivers again");
@@ -54,13 +55,9 @@ impl SourceHealth {
     /// Only the first failure in a row is logged.
     pub(crate) fn failed(&self, error: impl Display) {
         let error = Label::new(&error.to_string());
-        let mut status = lock(&self.0);
+        let mut status = self.0.lock();
         if status.error.replace(error.to_string()).is_none() {
             tracing::warn!(tenant = status.tenant, kind = status.kind, source = status.name, %error, "a source fails");
         }
     }
-}
-
-fn lock<Value>(mutex: &Mutex<Value>) -> MutexGuard<'_, Value> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

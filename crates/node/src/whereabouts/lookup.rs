@@ -1,10 +1,11 @@
 //! One tenant's view of everything that an answer is made from.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
@@ -57,7 +58,7 @@ pub(crate) struct Lookup<'a> {
     /// Until when the request may wait for git.
     deadline: Instant,
     /// The repositories that lack something that the request has looked for.
-    lacking: Mutex<Vec<&'a Arc<Followed>>>,
+    pub(super) lacking: Mutex<Vec<&'a Arc<Followed>>>,
 }
 
 impl<'a> Lookup<'a> {
@@ -129,16 +130,12 @@ impl<'a> Lookup<'a> {
 
     /// Notes that these repositories lack something, which a fetch may bring.
     pub(super) fn miss(&self, repositories: impl IntoIterator<Item = &'a Arc<Followed>>) {
-        self.lacking().extend(repositories);
-    }
-
-    pub(super) fn lacking(&self) -> MutexGuard<'_, Vec<&'a Arc<Followed>>> {
-        self.lacking.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lacking.lock().extend(repositories);
     }
 
     /// Returns whether the request has waited for a fetch, and so should look again.
     pub(super) async fn fetch_missing(&self) -> bool {
-        let lacking = self.lacking().clone();
+        let lacking = self.lacking.lock().clone();
         join_all(lacking.iter().map(|repository| repository.fetch_missing(self.deadline))).await.contains(&true)
     }
 

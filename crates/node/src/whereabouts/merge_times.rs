@@ -1,9 +1,9 @@
 //! When the changes between two commits were merged. The times are cached, so a scrape compares only what has moved since the last scrape.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_domain::history::{Direction, Vertex};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::CommitId;
@@ -38,21 +38,17 @@ impl MergeTimes {
         to: Vertex,
     ) -> Result<Arrivals, LedgerError> {
         let key = (comparer.repository.settings.tenant.clone(), [from, to].map(|commit| comparer.history.id(commit)));
-        let cached = self.entries().get(&key).copied();
+        let cached = self.0.lock().get(&key).copied();
         let arrivals = match cached {
             Some((arrivals, _)) => arrivals,
             None => compare(ledger, comparer, from, to).await?,
         };
-        self.entries().insert(key, (arrivals, Instant::now()));
+        self.0.lock().insert(key, (arrivals, Instant::now()));
         Ok(arrivals)
     }
 
     pub(super) fn evict_unused(&self) {
-        self.entries().retain(|_, (_, used_at)| used_at.elapsed() < CACHED_FOR);
-    }
-
-    fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().retain(|_, (_, used_at)| used_at.elapsed() < CACHED_FOR);
     }
 }
 

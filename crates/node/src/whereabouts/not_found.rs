@@ -17,7 +17,7 @@ const HOW_TO_FOLLOW: &str = "Add it to `[[repositories]]`, or start the node wit
 
 /// To be called after the search, which notes the repositories that it has looked in.
 pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError, LedgerError> {
-    let lacking = lookup.lacking().clone();
+    let lacking = lookup.lacking.lock().clone();
     let name =
         |repository: &Followed| repository.name.as_ref().map_or("the repository".to_owned(), ToString::to_string);
     if let Some(reading) = lacking.iter().find(|one| one.status().state == RepositoryState::Reading) {

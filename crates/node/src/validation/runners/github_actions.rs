@@ -12,11 +12,12 @@ mod resources;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use http::{HeaderValue, Method, StatusCode, header};
+use parking_lot::Mutex;
 use plimsoll_cluster::consensus::OUTPUT_BYTES_MAX;
 use plimsoll_domain::ledger::validation::{AttemptOutcome, CommitId, Label, Run, SLOTS_MAX};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -109,19 +110,15 @@ impl GithubActions {
     }
 
     async fn decisive_job(&self, run: &Run) -> Result<Option<u64>, RunnerError> {
-        let known = run.id.as_str().parse().ok().and_then(|id| self.polled().get(&id)?.decisive_job);
+        let known = run.id.as_str().parse().ok().and_then(|id| self.polled.lock().get(&id)?.decisive_job);
         match known {
             Some(job) => Ok(Some(job)),
             None => Ok(resources::decisive_job(&self.jobs(run).await?)),
         }
     }
 
-    fn polled(&self) -> MutexGuard<'_, BTreeMap<u64, PolledRun>> {
-        self.polled.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn remember(&self, id: u64, run: PolledRun) {
-        let mut polled = self.polled();
+        let mut polled = self.polled.lock();
         polled.insert(id, run);
         if polled.len() > 2 * SLOTS_MAX as usize {
             polled.pop_first();
@@ -182,7 +179,7 @@ impl Runner for GithubActions {
     async fn status(&self, _: &Build, run: &Run) -> Result<RunStatus, RunnerError> {
         // The queue may have had another runner when the attempt was taken.
         let Ok(id) = run.id.as_str().parse() else { return Ok(RunStatus::Missing) };
-        let (tag, known) = self.polled().get(&id).map(|run| (run.entity_tag.clone(), run.status.clone())).unzip();
+        let (tag, known) = self.polled.lock().get(&id).map(|run| (run.entity_tag.clone(), run.status.clone())).unzip();
         let answer = self.client.send(&self.path(&format!("runs/{id}")), Call::Get(tag.as_ref())).await?;
         match (answer.status, known) {
             (StatusCode::NOT_MODIFIED, Some(known)) => Ok(known),
