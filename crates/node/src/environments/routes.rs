@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::ledger::environments::{Command, EnvironmentName, Place, ReportId, Source, TieBreak};
 use plimsoll_domain::ledger::{Epochs, Expected, Key, Row, Rows as _, Version};
@@ -151,18 +149,17 @@ async fn put_environment(
     mut writing: Writing,
     EnvironmentPath { name }: EnvironmentPath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let expected = expected_version(&head.headers)?;
-    let may_wait = prefers_async(&head.headers);
+    let expected = expected_version(request.headers())?;
+    let may_wait = prefers_async(request.headers());
     if may_wait && expected != Expected::Unsaid {
         return Err(ApiError::bad_request(
             "prefer",
             "respond-async cannot be combined with If-Match or If-None-Match, which need a quorum",
         ));
     }
-    let report = writing.receive_json(&head, body).await?;
+    let report = writing.receive_json(request).await?;
     let receipt = Deploying { all: &all, writing: &writing, name, expected, may_wait }.run(report).await?;
     let running = &receipt.environment.current;
     Ok(if running.pending {

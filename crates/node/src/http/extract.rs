@@ -11,7 +11,7 @@ mod request_preferences;
 
 pub(crate) use accept::accepted;
 pub(crate) use body::{
-    BODY_BYTES_MAX, MediaType, announced_bytes, check_media_type, read_optional, read_up_to, read_whole, unreadable,
+    BODY_BYTES_MAX, MediaType, announced_bytes, check_media_type, read_up_to, read_whole, unreadable,
 };
 pub(crate) use callers::{Operator, ProjectionReader, TenantReader};
 pub(crate) use condition::{check_none_match, expectation, expected_version, matches_none, newer_than};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::FromRequestParts;
+use axum::body::{Body, Bytes, HttpBody as _};
+use axum::extract::{FromRequestParts, Request};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -18,7 +18,6 @@ use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{ObjectBuilder, Required, Type};
 
 use super::access::{Caller, Scope};
-use super::body_memory::BodyReservation;
 use super::concurrency_limits::Permit;
 use super::error::{ApiError, OPERATOR_RETRY, STORE_RETRY};
 use super::extract::{
@@ -211,29 +210,40 @@ impl Writing {
 
     /// Reads a body, and takes its memory from the tenant's part. The permit is released meanwhile, so that slow clients do not block other
     /// writes.
-    pub(crate) async fn receive<Body, Reading: Future<Output = Result<Body, ApiError>>>(
-        &mut self,
-        read: impl FnOnce(BodyReservation) -> Reading,
-    ) -> Result<Body, ApiError> {
+    pub(crate) async fn receive(&mut self, bytes_max: usize, request: Request) -> Result<Bytes, ApiError> {
         self.permit = None;
-        let body = read(self.app.requests.body_memory.of_tenant(&self.tenant)).await?;
+        let (head, body) = request.into_parts();
+        let room = self.app.requests.body_memory.of_tenant(&self.tenant);
+        let text = read_up_to(bytes_max, room, &head.headers, body).await?;
         self.permit = Some(self.app.requests.limits.ledger_writes.acquire_for(&self.tenant)?);
-        Ok(body)
+        Ok(text)
     }
 
-    pub(crate) async fn receive_json<T: DeserializeOwned>(&mut self, head: &Parts, body: Body) -> Result<T, ApiError> {
-        self.receive_json_up_to(BODY_BYTES_MAX, head, body).await
+    pub(crate) async fn receive_json<T: DeserializeOwned>(&mut self, request: Request) -> Result<T, ApiError> {
+        self.receive_json_up_to(BODY_BYTES_MAX, request).await
     }
 
     /// The same for a route with a limit of its own.
     pub(crate) async fn receive_json_up_to<T: DeserializeOwned>(
         &mut self,
         bytes_max: usize,
-        head: &Parts,
-        body: Body,
+        request: Request,
     ) -> Result<T, ApiError> {
-        check_media_type(&head.headers, MediaType::Json)?;
-        from_json(&self.receive(|room| read_up_to(bytes_max, room, &head.headers, body)).await?)
+        check_media_type(request.headers(), MediaType::Json)?;
+        from_json(&self.receive(bytes_max, request).await?)
+    }
+
+    /// Reads a JSON object that may be left out.
+    pub(crate) async fn receive_optional_json<T: DeserializeOwned + Default>(
+        &mut self,
+        request: Request,
+    ) -> Result<T, ApiError> {
+        if request.body().is_end_stream() {
+            return Ok(T::default());
+        }
+        check_media_type(request.headers(), MediaType::Json)?;
+        let text = self.receive(BODY_BYTES_MAX, request).await?;
+        if text.is_empty() { Ok(T::default()) } else { from_json(&text) }
     }
 
     /// Submits the request's command. Returns the event that answers it.

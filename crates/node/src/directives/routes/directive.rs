@@ -1,6 +1,6 @@
 //! `/directives` and `/directives/{id}`.
 
-use axum::body::Body;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use plimsoll_domain::id::TenantId;
@@ -16,9 +16,7 @@ use plimsoll_wire::problem::Kind;
 
 use crate::http::documented_problems::{OfLedgerRead, OfLedgerWrite};
 use crate::http::error::ApiError;
-use crate::http::extract::{
-    MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters, read_up_to,
-};
+use crate::http::extract::{MediaType, NoQuery, Query, check_media_type, expected_version, from_json, parameters};
 use crate::http::ledger::{Reading, Writing, entity_tag, not_found};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
@@ -133,13 +131,11 @@ pub(super) async fn put_directive(
     mut writing: Writing,
     DirectivePath { id }: DirectivePath,
     _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let expected = expected_version(&headers)?;
-    check_media_type(&headers, MediaType::Json)?;
-    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
-    let content: Content = WriteDraft::from(from_json::<PutDirective>(&body)?).into_content()?;
+    let expected = expected_version(request.headers())?;
+    let put: PutDirective = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
+    let content: Content = WriteDraft::from(put).into_content()?;
     // A write without a condition never replaces a directive.
     let makes_new = matches!(expected, Expected::Absent | Expected::Unsaid);
     written(&writing, Command::Put { id, content, expected }, makes_new).await
@@ -169,12 +165,11 @@ pub(super) async fn patch_directive(
     mut writing: Writing,
     DirectivePath { id }: DirectivePath,
     _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let expected = expected_version(&headers)?;
-    check_media_type(&headers, MediaType::MergePatch)?;
-    let body = writing.receive(|room| read_up_to(BODY_BYTES_MAX, room, &headers, body)).await?;
+    let expected = expected_version(request.headers())?;
+    check_media_type(request.headers(), MediaType::MergePatch)?;
+    let body = writing.receive(BODY_BYTES_MAX, request).await?;
     let patch: Patch = WriteDraft::from(from_json::<PatchDirective>(&body)?).into_patch()?;
     written(&writing, Command::Patch { id, patch, expected }, false).await
 }

@@ -1,8 +1,7 @@
 //! `PUT /pull-requests/state`.
 
-use axum::body::Body;
+use axum::extract::Request;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
@@ -27,8 +26,8 @@ use crate::http::response::json;
     request_body = PutPullRequestState,
     responses((status = 200, description = "The state is stored.", body = PutPullRequestState), OfLedgerWrite),
 )]
-pub(super) async fn put_state(mut writing: Writing, _: NoQuery, head: Parts, body: Body) -> Result<Response, ApiError> {
-    let report: PutPullRequestState = writing.receive_json(&head, body).await?;
+pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request) -> Result<Response, ApiError> {
+    let report: PutPullRequestState = writing.receive_json(request).await?;
 
     let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
     let state: PullRequestState = report.pr_state.parse().map_err(|rule| invalid("pr_state", rule))?;

@@ -5,12 +5,9 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header};
-use http_body::Body as _;
 use http_body_util::BodyExt;
 use plimsoll_wire::problem::Kind;
-use serde::de::DeserializeOwned;
 
-use super::from_json;
 use crate::http::body_memory::{BodyReservation, FREE_BYTES, overloaded};
 use crate::http::error::ApiError;
 
@@ -71,19 +68,6 @@ pub(crate) fn check_media_type(headers: &HeaderMap, wanted: MediaType) -> Result
 pub(crate) async fn read_whole(room: BodyReservation, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
     check_media_type(headers, MediaType::Json)?;
     read_up_to(BODY_BYTES_MAX, room, headers, body).await
-}
-
-/// Reads a JSON object that may be left out.
-pub(crate) async fn read_optional<T: DeserializeOwned + Default>(
-    room: BodyReservation,
-    headers: &HeaderMap,
-    body: Body,
-) -> Result<T, ApiError> {
-    if body.is_end_stream() {
-        return Ok(T::default());
-    }
-    let text = read_whole(room, headers, body).await?;
-    if text.is_empty() { Ok(T::default()) } else { from_json(&text) }
 }
 
 /// How long a body is, if its request says so.

@@ -3,12 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use multer::Field;
 use plimsoll_cluster::blobs::{BlobError, Receiving};
@@ -25,9 +23,7 @@ use super::incoming_bytes::{check_quota, commit_blob, store};
 use super::package::{IdOrDigest, PackagePath, event_of, known_package, read_package};
 use crate::http::documented_problems::{OfLedgerRead, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{
-    MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json, parameters, read_up_to,
-};
+use crate::http::extract::{MediaType, NoQuery, Query, announced_bytes, check_media_type, from_json, parameters};
 use crate::http::ledger::{Reading, Writing, not_found};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
@@ -145,18 +141,17 @@ pub(super) async fn post_file(
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let (file, kept_since, reserved) = match boundary(&head.headers) {
+    let (file, kept_since, reserved) = match boundary(request.headers()) {
         Some(boundary) => {
             // Check the package before the client sends a large body.
             known_package(&writing, id).await?;
-            let (file, kept_since, reserved) = uploaded(&packages, (&writing, id), (&head, body), &boundary).await?;
+            let (file, kept_since, reserved) = uploaded(&packages, (&writing, id), request, &boundary).await?;
             (file, kept_since, Some(reserved))
         }
         None => {
-            let post: v1::NewPackageFile = writing.receive_json(&head, body).await?;
+            let post: v1::NewPackageFile = writing.receive_json(request).await?;
             let until = Instant::now() + CHECKING_TIME_MAX;
             let file = match known_bytes(&packages, &writing, post.clone(), until).await {
                 // Another node may have heard of them.
@@ -229,15 +224,15 @@ pub(super) fn media_type(text: &str) -> Result<FileType, ApiError> {
 async fn uploaded(
     packages: &Packages,
     (writing, package): (&Writing, PackageId),
-    (head, body): (&Parts, Body),
+    request: Request,
     boundary: &str,
 ) -> Result<(NewFile, Sequence, Reservation), ApiError> {
     let blobs = packages.blob_store()?;
     let _permit = packages.app.requests.limits.uploads.acquire_for(&writing.tenant)?;
-    let announced = announced_bytes(&head.headers).unwrap_or_default();
+    let announced = announced_bytes(request.headers()).unwrap_or_default();
     blobs.check_room(announced)?;
     let fields = ["relative_path", "media_type", "content_address", "executable"];
-    let mut form = Form::new(body, boundary, fields, "file");
+    let mut form = Form::new(request.into_body(), boundary, fields, "file");
     let (mut path, mut kind, mut digest, mut is_executable) = (None, None, None, false);
     loop {
         let Some(field) = form.next_part().await? else { return Err(invalid("file", "is missing")) };
@@ -328,12 +323,11 @@ pub(super) async fn post_files(
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    check_media_type(&headers, MediaType::Ndjson)?;
+    check_media_type(request.headers(), MediaType::Ndjson)?;
     let _permit = packages.app.requests.limits.batches.acquire_for(&writing.tenant)?;
-    let lines = writing.receive(|room| read_up_to(BATCH_BYTES_MAX, room, &headers, body)).await?;
+    let lines = writing.receive(BATCH_BYTES_MAX, request).await?;
     // What another node has answered counts, too.
     writing.ledger.catch_up_with_latest().await?;
     known_package(&writing, id).await?;

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use http::request::Parts;
-use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http::{HeaderValue, StatusCode, header};
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{
@@ -20,7 +18,7 @@ use plimsoll_wire::problem::Kind;
 
 use crate::http::documented_problems::{OfLedgerRead, OfPackageDeletion, OfPackageWrite};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, any_text, parameters, read_optional};
+use crate::http::extract::{NoQuery, any_text, parameters};
 use crate::http::ledger::{AdminWriting, Reading, Writing, not_found};
 use crate::http::response::json;
 use crate::packages::manifest::manifest_of;
@@ -126,10 +124,9 @@ pub(super) async fn post_package(
     State(packages): State<Arc<Packages>>,
     mut writing: Writing,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let post: v1::PostPackage = writing.receive_json(&head, body).await?;
+    let post: v1::PostPackage = writing.receive_json(request).await?;
     let content = CreateDraft::from(post).into_content()?;
     let expires_at = expires_at(&packages, &content.retention_class, writing.ledger.kept_from())?;
     let create = || Command::Create { id: writing.ledger.draw_package_id(), content: content.clone(), expires_at };
@@ -223,10 +220,9 @@ pub(super) async fn finalize_package(
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let told: v1::FinalizePackage = writing.receive(|room| read_optional(room, &headers, body)).await?;
+    let told: v1::FinalizePackage = writing.receive_optional_json(request).await?;
     let provenance = Texts::parse(told.provenance.unwrap_or_default());
     let provenance = provenance.map_err(|rule| invalid("provenance", rule))?;
     for _ in 0..TRIES_MAX {

@@ -1,8 +1,7 @@
 //! `/packages/{id}/retention/…`: how long a package is kept.
 
-use axum::body::Body;
+use axum::extract::Request;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::Refusal;
 use plimsoll_domain::ledger::packages::{Command, PackageId, Reason, Retention};
@@ -31,10 +30,9 @@ pub(super) async fn post_extension(
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let told: v1::ExtendRetention = writing.receive_json(&head, body).await?;
+    let told: v1::ExtendRetention = writing.receive_json(request).await?;
     let expires_at = UnixNanos::from_rfc3339(&told.new_expires_at)
         .ok_or_else(|| invalid("new_expires_at", "must be a time, as 2027-01-31T00:00:00Z"))?;
     let reason = reason(told.reason)?;
@@ -70,10 +68,9 @@ pub(super) async fn put_hold(
     mut writing: Writing,
     PackagePath { id }: PackagePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let told: v1::HoldPackage = writing.receive_json(&head, body).await?;
+    let told: v1::HoldPackage = writing.receive_json(request).await?;
     change(&writing, id, Retention::Held(reason(told.reason)?)).await
 }
 

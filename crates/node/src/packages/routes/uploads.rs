@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
 use http::request::Parts;
@@ -26,7 +26,7 @@ use super::package::event_of;
 use crate::http::access::Scope;
 use crate::http::documented_problems::{OfUpload, OfUploadRead};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters, read_optional};
+use crate::http::extract::{NoQuery, TenantReader, announced_bytes, parameters};
 use crate::http::ledger::{ELECTION_RETRY, UPLOAD_OFFSET, Writing, ledger_of, not_found, other_offset};
 use crate::http::response::json;
 use crate::packages::file_quota::Reservation;
@@ -109,13 +109,8 @@ fn unreachable() -> ApiError {
     request_body = Option<v1::PostUpload>,
     responses((status = 201, description = "The upload accepts data.", body = v1::Upload), OfUpload),
 )]
-pub(super) async fn post_upload(
-    mut writing: Writing,
-    _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<Response, ApiError> {
-    let post: v1::PostUpload = writing.receive(|room| read_optional(room, &headers, body)).await?;
+pub(super) async fn post_upload(mut writing: Writing, _: NoQuery, request: Request) -> Result<Response, ApiError> {
+    let post: v1::PostUpload = writing.receive_optional_json(request).await?;
     if post.length.is_some_and(|length| length > BYTES_MAX) {
         return Err(invalid("length", format!("must be at most {BYTES_MAX}")));
     }

@@ -2,18 +2,15 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::Response;
-use http::HeaderMap;
-use http::request::Parts;
 use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
 use super::{ForProject, QueuePath};
 use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, read_optional};
+use crate::http::extract::{NoQuery, Query};
 use crate::http::ledger::{AdminWriting, Writing};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
@@ -88,11 +85,10 @@ pub(super) async fn put_queue(
     AdminWriting(mut writing): AdminWriting,
     path: QueuePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&validation, &writing.tenant)?;
-    let put: v1::PutQueue = writing.receive_json(&head, body).await?;
+    let put: v1::PutQueue = writing.receive_json(request).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
     Ok(json(&queue.read_verdicts(None, views::queue).await?))
@@ -117,16 +113,15 @@ pub(super) async fn post_ingest(
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&validation, &writing.tenant)?;
-    let v1::PostIngest { force_full } = writing.receive(|room| read_optional(room, &headers, body)).await?;
-    let request = match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await
-    {
-        Err(QueueError::Submit(error)) => return Err(writing.api_error(error)),
-        request => request?,
-    };
-    let id = request.number.id(&queue.settings.name);
-    Ok(json(&v1::Ingested { id, number: request.number.number(), commit: request.commit.to_string() }))
+    let v1::PostIngest { force_full } = writing.receive_optional_json(request).await?;
+    let ingested =
+        match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await {
+            Err(QueueError::Submit(error)) => return Err(writing.api_error(error)),
+            ingested => ingested?,
+        };
+    let id = ingested.number.id(&queue.settings.name);
+    Ok(json(&v1::Ingested { id, number: ingested.number.number(), commit: ingested.commit.to_string() }))
 }

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::Response;
-use http::request::Parts;
+use http::Uri;
 use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, CommitId, Label};
 use plimsoll_wire::http::v1;
@@ -47,11 +46,11 @@ pub(super) async fn post_report(
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    uri: Uri,
+    request: Request,
 ) -> Result<Response, ApiError> {
     let queue = path.find(&validation, &writing.tenant)?;
-    let report: v1::VerdictReport = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
+    let report: v1::VerdictReport = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, request).await?;
     if !queue.settings.is_external {
         let detail = format!(
             "the queue {} has the runner {}: only one with runner = \"external\" takes reports",
@@ -86,7 +85,7 @@ pub(super) async fn post_report(
     }
     let required = queue.settings.checks.clone();
     writing.submit(queue.command(Action::Report { commit: commit.clone(), result, required })).await?;
-    let queue_path = head.uri.path().strip_suffix("/requests").unwrap_or_default();
+    let queue_path = uri.path().strip_suffix("/requests").unwrap_or_default();
     let why = queue.read_verdicts(None, |verdicts| views::why(verdicts, &commit, queue_path)).await?;
     Ok(json(&v1::ValidationWhy { warning, ..why }))
 }

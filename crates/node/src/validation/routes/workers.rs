@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use http::request::Parts;
 use http::{StatusCode, Uri};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run};
@@ -49,10 +47,10 @@ pub(super) async fn take_attempt(
     mut writing: Writing,
     path: QueuePath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let take: v1::TakeAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
+    let wait = preferred_wait(request.headers()).map_or(Duration::ZERO, Wait::duration);
+    let take: v1::TakeAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
     // An idle worker counts as a request that waits, not as a write.
     writing.permit = Some(validation.app.requests.limits.waits.acquire_for(&writing.tenant)?);
     let worker = worker(&validation, &writing, &path, &take.lease)?;
@@ -60,7 +58,6 @@ pub(super) async fn take_attempt(
     if !(1..=255).contains(&name.as_str().len()) {
         return Err(invalid("worker", "must be a name of 1 to 255 bytes"));
     }
-    let wait = preferred_wait(&head.headers).map_or(Duration::ZERO, Wait::duration);
     let Some(build) = worker.take(&name, wait).await? else { return Ok(StatusCode::NO_CONTENT.into_response()) };
     let settings = &worker.queue.settings;
     Ok(json(&v1::Assignment {
@@ -93,10 +90,9 @@ pub(super) async fn renew_lease(
     path: QueuePath,
     attempt: AttemptPath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<StatusCode, ApiError> {
-    let renew: v1::RenewLease = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
+    let renew: v1::RenewLease = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
     let worker = worker(&validation, &writing, &path, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
@@ -121,10 +117,9 @@ pub(super) async fn finish_attempt(
     path: QueuePath,
     attempt: AttemptPath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let finish: v1::FinishAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, &head, body).await?;
+    let finish: v1::FinishAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
     let worker = worker(&validation, &writing, &path, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
@@ -152,10 +147,9 @@ pub(super) async fn post_results(
     path: QueuePath,
     attempt: AttemptPath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let report: v1::AttemptResults = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, &head, body).await?;
+    let report: v1::AttemptResults = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, request).await?;
     let worker = worker(&validation, &writing, &path, &report.lease)?;
     Ok(json(&views::results(&worker.record_results(attempt.named(), &report.results).await?)))
 }

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use http::request::Parts;
 use plimsoll_cluster::blobs::BlobError;
 use plimsoll_domain::ledger::packages::{
     self, Command, DROPPED_AT_ONCE, File, NewFile, PackageId, UploadCommand, UploadId,
@@ -55,10 +53,9 @@ pub(in crate::packages::routes) async fn complete_upload(
     mut writing: Writing,
     UploadPath { id }: UploadPath,
     _: NoQuery,
-    head: Parts,
-    body: Body,
+    request: Request,
 ) -> Result<Response, ApiError> {
-    let asked = Asked::parse(writing.receive_json(&head, body).await?)?;
+    let asked = Asked::parse(writing.receive_json(request).await?)?;
     packages.upload_leases.end(&writing.tenant, id).await;
     let upload = present(&packages, &writing.tenant, id).await?;
     let ledger = writing.ledger.ledger();
