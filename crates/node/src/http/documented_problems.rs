@@ -17,6 +17,7 @@ const COMMON: &[Kind] = &[
     Kind::BadRequest,
     Kind::Unauthenticated,
     Kind::Forbidden,
+    Kind::MethodNotAllowed,
     Kind::UriTooLong,
     Kind::RateLimited,
     Kind::Internal,
@@ -25,72 +26,71 @@ const COMMON: &[Kind] = &[
     Kind::StorageFailed,
 ];
 
+/// Those of every route that reads a body of JSON.
+const JSON_BODY: &[Kind] =
+    &[Kind::NotJson, Kind::SlowBody, Kind::TooLarge, Kind::UnsupportedMediaType, Kind::InvalidField];
+
 macro_rules! problems {
-    ($($(#[$doc:meta])* $name:ident: $($kind:ident),+;)*) => { $(
+    ($($(#[$doc:meta])* $name:ident $(with $group:ident)? $(: $($kind:ident),+)?;)*) => { $(
         $(#[$doc])*
         pub(crate) struct $name;
 
         impl IntoResponses for $name {
             fn responses() -> BTreeMap<String, RefOr<Response>> {
-                responses(COMMON.iter().copied().chain([$(Kind::$kind),+]))
+                responses([COMMON, $($group,)? $(&[$(Kind::$kind),+])?].concat())
             }
         }
     )* };
 }
 
 problems! {
-    OfTransition: NotJson, SlowBody, MethodNotAllowed, UnknownPendingRef, TransitionConflict, ResolvedRefConflict,
-        ProjectionMoved, TooLarge, UnsupportedMediaType, InvalidField, MigrationPending, ClockFenced, AheadOfClock, UnverifiableRef,
-        UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
-    OfBatch: SlowBody, MethodNotAllowed, UnsupportedMediaType, MigrationPending, ClockFenced;
-    OfCursor: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField, PositionGone, NotYetReplicated;
-    OfArtifact: NoSuchRoute, NotProjected, MethodNotAllowed, InvalidField;
-    OfCluster: NoSuchRoute, MethodNotAllowed;
-    OfLeaving: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, UnderReplicated;
-    OfForgetting: NoSuchRoute, NoSuchMember, MethodNotAllowed, MemberConnected, InvalidField;
-    OfClientProgram: MethodNotAllowed, NotFound;
-    OfBackup: MethodNotAllowed, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
-    OfBackupReport: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, DiskFull, ProductUnavailable;
-    OfListing: MethodNotAllowed;
-    OfRepositoryList: MethodNotAllowed, ProductUnavailable;
-    OfProjectionList: MethodNotAllowed, PositionGone, NotYetReplicated;
-    OfChanges: MethodNotAllowed, PositionGone;
-    OfCursors: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, PositionGone, NotYetReplicated;
-    OfLedgerRead: MethodNotAllowed, InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
-    OfLedgerWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherVersion, KeyReused,
-        VersionRequired, PullRequestMerged, PullRequestFull, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
-    OfPackageWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, BytesNotHere,
-        PackageFinalized, PackageOpen, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull,
-        QuotaExceeded, ProductUnavailable;
-    OfUploadRead: MethodNotAllowed, NotFound, LedgerNotFormed, UploadUnreachable, ProductUnavailable;
-    OfUpload: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
-        UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
-    OfCompletion: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, OtherOffset, UploadEnded,
-        UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath, PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, ProductUnavailable;
-    OfRetentionWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, KeyReused, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, ProductUnavailable;
-    OfPackageDeletion: MethodNotAllowed, NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
-    OfManifest: MethodNotAllowed, NotFound, PackageOpen, LedgerNotFormed, NoMajority, ProductUnavailable;
-    OfDownload: MethodNotAllowed, NotFound, RangeOutside, LedgerNotFormed, NoMajority, ProductUnavailable;
-    OfDelivery: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NoSuchRoute, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, ClockFenced, DiskFull, ProductUnavailable;
-    OfQueueWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, ProductUnavailable;
-    OfIngest: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, CannotForce, BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
-    OfVerdict: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, KeyReused, BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
-    OfWorker: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, LedgerNotFormed, UpgradeNeeded,
-        NoMajority, OutcomeUnknown, LeaseLost, OtherRunner, ProductUnavailable;
-    OfEnvironmentWrite: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
-        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
-    OfDeployment: NotJson, SlowBody, MethodNotAllowed, TooLarge, UnsupportedMediaType, InvalidField, NotFound, PackageOpen, OtherVersion,
-        KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull, ProductUnavailable;
-    OfEvents: MethodNotAllowed, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
-    OfForming: MethodNotAllowed, LedgerFormed, MemberDisagrees, ProductUnavailable;
-    OfRecovery: MethodNotAllowed, LedgerFormed, MemberDisagrees, LedgerNotFormed, ProductUnavailable;
-    OfRetirement: NoSuchRoute, NotProjected, MethodNotAllowed, ProjectionMoved, InvalidField, MigrationPending, ClockFenced,
-        DiskFull;
+    OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved, MigrationPending,
+        ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
+    OfBatch: SlowBody, UnsupportedMediaType, MigrationPending, ClockFenced;
+    OfCursor: NoSuchRoute, NotProjected, InvalidField, PositionGone, NotYetReplicated;
+    OfArtifact: NoSuchRoute, NotProjected, InvalidField;
+    OfCluster: NoSuchRoute;
+    OfLeaving: NoSuchRoute, NoSuchMember, MemberConnected, UnderReplicated;
+    OfForgetting: NoSuchRoute, NoSuchMember, MemberConnected, InvalidField;
+    OfClientProgram: NotFound;
+    OfBackup: NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfBackupReport with JSON_BODY: DiskFull, ProductUnavailable;
+    OfListing;
+    OfRepositoryList: ProductUnavailable;
+    OfProjectionList: PositionGone, NotYetReplicated;
+    OfChanges: PositionGone;
+    OfCursors with JSON_BODY: PositionGone, NotYetReplicated;
+    OfLedgerRead: InvalidField, NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfLedgerWrite with JSON_BODY: NotFound, OtherVersion, KeyReused, VersionRequired, PullRequestMerged, PullRequestFull,
+        LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
+    OfPackageWrite with JSON_BODY: NotFound, BytesNotHere, PackageFinalized, PackageOpen, DuplicatePath, PackageFull, KeyReused,
+        LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
+    OfUploadRead: NotFound, LedgerNotFormed, UploadUnreachable, ProductUnavailable;
+    OfUpload with JSON_BODY: NotFound, OtherOffset, UploadEnded, UploadUnreachable, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, DiskFull, QuotaExceeded, ProductUnavailable;
+    OfCompletion with JSON_BODY: NotFound, OtherOffset, UploadEnded, UploadUnreachable, UploadJoining, PackageFinalized, DuplicatePath,
+        PackageFull, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, DiskFull, ProductUnavailable;
+    OfRetentionWrite with JSON_BODY: NotFound, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown,
+        ProductUnavailable;
+    OfPackageDeletion: NotFound, PackageHeld, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, ProductUnavailable;
+    OfManifest: NotFound, PackageOpen, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfDownload: NotFound, RangeOutside, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfDelivery with JSON_BODY: NoSuchRoute, LedgerNotFormed, UpgradeNeeded, NoMajority, ClockFenced, DiskFull, ProductUnavailable;
+    OfQueueWrite with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, ProductUnavailable;
+    OfIngest with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, CannotForce,
+        BranchNotFound, SourceUnavailable, OtherRunner, ProductUnavailable;
+    OfVerdict with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, KeyReused, BranchNotFound,
+        SourceUnavailable, OtherRunner, ProductUnavailable;
+    OfWorker with JSON_BODY: NotFound, LedgerNotFormed, UpgradeNeeded, NoMajority, OutcomeUnknown, LeaseLost, OtherRunner,
+        ProductUnavailable;
+    OfEnvironmentWrite with JSON_BODY: NotFound, PackageOpen, OtherVersion, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, ProductUnavailable;
+    OfDeployment with JSON_BODY: NotFound, PackageOpen, OtherVersion, KeyReused, LedgerNotFormed, UpgradeNeeded, NoMajority,
+        OutcomeUnknown, SourceUnavailable, ClockFenced, DiskFull, ProductUnavailable;
+    OfEvents: PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
+    OfForming: LedgerFormed, MemberDisagrees, ProductUnavailable;
+    OfRecovery: LedgerFormed, MemberDisagrees, LedgerNotFormed, ProductUnavailable;
+    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, DiskFull;
 }
 
 /// A read of the ledger that has an entity tag.
@@ -104,7 +104,7 @@ impl IntoResponses for OfTaggedRead {
     }
 }
 
-fn responses(kinds: impl Iterator<Item = Kind>) -> BTreeMap<String, RefOr<Response>> {
+fn responses(kinds: Vec<Kind>) -> BTreeMap<String, RefOr<Response>> {
     let mut by_status: BTreeMap<u16, Vec<Kind>> = BTreeMap::new();
     for kind in kinds {
         by_status.entry(kind.status()).or_default().push(kind);
