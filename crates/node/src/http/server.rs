@@ -3,7 +3,7 @@
 //! Bodies have deadlines of their own, in [`super::extract`].
 
 use std::convert::Infallible;
-use std::io;
+use std::io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,45 +48,45 @@ pub(crate) struct Server {
 }
 
 /// Serves until the node stops and the last connection has ended, or the grace has.
-pub(crate) async fn serve(mut listener: Box<dyn Listener>, server: Server, connections_max: usize) {
+pub(crate) async fn serve(listener: Box<dyn Listener>, server: Server, connections_max: usize) {
     let mut connections = Connections::new(connections_max);
-    let mut stopping = server.app.stopping.clone();
-    loop {
-        // Stopping comes first: a busy listener must not keep the node from it.
-        let room = tokio::select! {
-            biased;
-            () = stopped(&mut stopping) => break,
-            room = connections.room() => room,
-        };
-        let accepted = tokio::select! {
-            biased;
-            () = stopped(&mut stopping) => break,
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok(stream) => connections.spawn(room.clone(), server.connection(stream, room)),
-            Err(error) => pause(&error).await,
-        }
-    }
-    drop(listener);
+    accept("HTTP", listener, &mut connections, &server.app, |stream, room| server.connection(stream, room)).await;
     let cut_off = connections.finish(server.grace).await;
     if cut_off > 0 {
         tracing::warn!(cut_off, "closed connections with unfinished requests: shutdown_grace_s is over");
     }
 }
 
-/// Backs off, unless the error concerns only one connection.
-async fn pause(error: &io::Error) {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
-    if matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset) {
-        return;
+/// Accepts connections while there is room for them, and closes the listener when the node stops.
+pub(crate) async fn accept<Serving: Future<Output = ()> + Send + 'static>(
+    protocol: &str,
+    mut listener: Box<dyn Listener>,
+    connections: &mut Connections,
+    app: &App,
+    serve: impl Fn(Box<dyn Stream>, Slot) -> Serving,
+) {
+    let mut stopping = app.stopping.clone();
+    loop {
+        // Stopping comes first: a busy listener must not keep the node from it.
+        let (room, accepted) = tokio::select! {
+            biased;
+            () = stopped(&mut stopping) => return,
+            next = async { (connections.room().await, listener.accept().await) } => next,
+        };
+        match accepted {
+            Ok(stream) => connections.spawn(room.clone(), serve(stream, room)),
+            // These concern only one connection.
+            Err(error) if matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset) => {}
+            Err(error) => {
+                tracing::error!(protocol, %error, "cannot accept connections");
+                time::sleep(ACCEPT_RETRY).await;
+            }
+        }
     }
-    tracing::error!(%error, "cannot accept connections");
-    time::sleep(ACCEPT_RETRY).await;
 }
 
 impl Server {
-    fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + 'static {
+    fn connection(&self, stream: Box<dyn Stream>, room: Slot) -> impl Future<Output = ()> + Send + use<> {
         let open = self.app.metrics.connection();
         let mut stopping = self.app.stopping.clone();
         let activity = Arc::new(Activity::default());

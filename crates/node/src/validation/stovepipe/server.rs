@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use super::router::{CALL_TIME_MAX, Router};
 use crate::http::app::stopped;
 use crate::http::https::{HttpsListener, Protocol};
+use crate::http::server::accept;
 use crate::platform::{Listener, Platform, Stream};
 use crate::tasks::connections::Connections;
 use crate::validation::state::Validation;
@@ -38,9 +39,6 @@ pub(super) const IDLE_MAX: Duration = Duration::from_secs(120);
 /// The time for a `GOAWAY` on a connection that was never used. Its client may not speak HTTP/2 at all.
 const UNUSED_CLOSING_MAX: Duration = Duration::from_secs(1);
 
-/// The back-off after a failed accept, mostly for lack of file descriptors.
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
-
 /// A server that listens, and does not accept connections yet.
 pub(crate) struct GrpcServer {
     pub(crate) local_addr: SocketAddr,
@@ -60,26 +58,12 @@ impl GrpcServer {
     }
 
     /// Serves until the node stops, and then waits up to `grace` for open calls.
-    pub(crate) async fn serve(mut self, validation: Arc<Validation>, grace: Duration) {
-        let mut stopping = validation.app.stopping.clone();
+    pub(crate) async fn serve(self, validation: Arc<Validation>, grace: Duration) {
+        let app = validation.app.clone();
         let router = Router::new(validation, self.clock);
         let mut connections = Connections::without_probes(CONNECTIONS_MAX);
-        loop {
-            // Stopping comes first: a busy listener must not delay it.
-            let (slot, accepted) = tokio::select! {
-                biased;
-                () = stopped(&mut stopping) => break,
-                next = async { (connections.room().await, self.listener.accept().await) } => next,
-            };
-            match accepted {
-                Ok(stream) => connections.spawn(slot, serve_connection(stream, router.clone(), stopping.clone())),
-                Err(error) => {
-                    tracing::error!(%error, "cannot accept a gRPC connection");
-                    sleep(ACCEPT_RETRY).await;
-                }
-            }
-        }
-        drop(self.listener);
+        let serve = |stream, _| serve_connection(stream, router.clone(), app.stopping.clone());
+        accept("gRPC", self.listener, &mut connections, &app, serve).await;
         let cut_off = connections.finish(grace).await;
         if cut_off > 0 {
             tracing::warn!(cut_off, "closed gRPC connections with unfinished calls: shutdown_grace_s is over");
