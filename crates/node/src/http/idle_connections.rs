@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
+use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
 use plimsoll_cluster::net::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -145,40 +146,17 @@ pub(crate) struct Answering(Arc<Activity>);
 
 impl Answering {
     /// It is out with the end of this body.
-    pub(crate) const fn with<B>(self, body: B) -> ResponseBody<B> {
-        ResponseBody { body, _answering: self }
+    pub(crate) fn with<B: Body>(self, body: B) -> impl Body<Data = B::Data, Error = B::Error> {
+        // The closure owns `self`, so it is dropped with the body.
+        body.inspect_frame(move |_| {
+            let _held = &self;
+        })
     }
 }
 
 impl Drop for Answering {
     fn drop(&mut self) {
         self.0.is_answering.store(false, Ordering::Relaxed);
-    }
-}
-
-/// The body of an answer.
-pub(crate) struct ResponseBody<B> {
-    body: B,
-    _answering: Answering,
-}
-
-impl<B: Body + Unpin> Body for ResponseBody<B> {
-    type Data = B::Data;
-    type Error = B::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
     }
 }
 

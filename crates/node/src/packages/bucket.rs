@@ -1,15 +1,13 @@
 //! The settings and the HTTP client of an S3-compatible bucket, which stores the files of packages for all members.
 
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, io};
 
 use async_trait::async_trait;
-use bytes::Bytes;
+use futures_util::stream;
 use http::{HeaderValue, header};
-use http_body::{Body, Frame};
+use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -23,7 +21,8 @@ use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use parking_lot::Mutex;
 use plimsoll_cluster::net::{Connector, Tcp};
 use plimsoll_dial::https::Https;
-use tokio::time::{Instant, Sleep, sleep, timeout};
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, timeout};
 
 use crate::http::remote_server::{connect, plain_address};
 use crate::http::secret::Secret;
@@ -239,6 +238,10 @@ fn failed(kind: HttpErrorKind) -> impl Fn(io::Error) -> HttpError {
     move |error| HttpError::new(kind, error)
 }
 
+fn timed_out(_: Elapsed) -> HttpError {
+    failed(HttpErrorKind::Timeout)(io::ErrorKind::TimedOut.into())
+}
+
 fn broken(error: hyper::Error) -> HttpError {
     // The server closes a connection that was kept when it likes.
     HttpError::new(HttpErrorKind::Request, error)
@@ -283,38 +286,23 @@ impl ConnectionPool {
             // It is free once the answer was read.
             kept.push(PooledConnection { connection: requests, used: Instant::now() });
         }
-        Ok(answer.map(|body| HttpResponseBody::new(Answer { body, pause: Box::pin(sleep(PAUSE_MAX)) })))
+        Ok(answer.map(with_pause_limit))
     }
 }
 
 /// The body of an answer, which ends with an error if it pauses for too long.
-struct Answer {
-    body: Incoming,
-    pause: Pin<Box<Sleep>>,
-}
-
-impl Body for Answer {
-    type Data = Bytes;
-    type Error = HttpError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, HttpError>>> {
-        if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) {
-            self.pause.as_mut().reset(Instant::now() + PAUSE_MAX);
-            return Poll::Ready(frame.map(|frame| frame.map_err(broken)));
-        }
-        let late = || failed(HttpErrorKind::Timeout)(io::ErrorKind::TimedOut.into());
-        self.pause.as_mut().poll(context).map(|()| Some(Err(late())))
-    }
+fn with_pause_limit(body: Incoming) -> HttpResponseBody {
+    let frames = stream::try_unfold(body, |mut body| async {
+        let frame = timeout(PAUSE_MAX, body.frame()).await.map_err(timed_out)?;
+        Ok::<_, HttpError>(frame.transpose().map_err(broken)?.map(|frame| (frame, body)))
+    });
+    HttpResponseBody::new(StreamBody::new(frames))
 }
 
 #[async_trait]
 impl HttpService for ConnectionPool {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let late = |_| Err(failed(HttpErrorKind::Timeout)(io::ErrorKind::TimedOut.into()));
-        timeout(ANSWER_TIME_MAX, self.exchange(request)).await.unwrap_or_else(late)
+        timeout(ANSWER_TIME_MAX, self.exchange(request)).await.map_err(timed_out)?
     }
 }
 
