@@ -78,27 +78,18 @@ fn node(cluster: &Cluster, text: &mut String) {
 }
 
 fn members(members: &[MemberStatus], text: &mut String) {
-    let mut each = |name, help, value: fn(&MemberStatus) -> String| {
-        let mut family = gauge(text, name, help);
-        for member in members.iter().filter(|member| !member.is_gone) {
-            let (node, region) = (member.member.node, &member.member.region);
-            family.sample(format_args!("member=\"{node}\",region=\"{region}\""), value(member));
-        }
-    };
-    each("plimsoll_member_connected", "1 while this node is connected to the member.", |member| {
-        u8::from(member.is_connected).to_string()
-    });
-    each("plimsoll_member_lag_changes", "Changes of the member that this node has not received yet.", |member| {
-        or_nan(member.lag_facts)
-    });
-    each(
-        "plimsoll_member_lag_seconds",
-        "Greatest age of the member's data on this node. NaN if this node gets its data from another one.",
-        |member| or_nan(member.lag.map(|lag| lag.as_secs_f64())),
-    );
-    each(
-        "plimsoll_member_clock_offset_seconds",
-        "Difference between the member's clock and this node's. Positive if the member's clock is ahead.",
-        |member| or_nan(member.clock_offset.map(|skew| skew.0 as f64 / 1e9)),
-    );
+    let labels =
+        |status: &MemberStatus| format!("member=\"{}\",region=\"{}\"", status.member.node, status.member.region);
+    let members: Vec<_> =
+        members.iter().filter(|member| !member.is_gone).map(|member| (labels(member), member)).collect();
+    gauge(text, "plimsoll_member_connected", "1 while this node is connected to the member.")
+        .each(&members, |member| Some(u8::from(member.is_connected)));
+    gauge(text, "plimsoll_member_lag_changes", "Changes of the member that this node has not received yet.")
+        .each(&members, |member| Some(or_nan(member.lag_facts)));
+    let help = "Greatest age of the member's data on this node. NaN if this node gets its data from another one.";
+    gauge(text, "plimsoll_member_lag_seconds", help)
+        .each(&members, |member| Some(or_nan(member.lag.map(|lag| lag.as_secs_f64()))));
+    let help = "Difference between the member's clock and this node's. Positive if the member's clock is ahead.";
+    gauge(text, "plimsoll_member_clock_offset_seconds", help)
+        .each(&members, |member| Some(or_nan(member.clock_offset.map(|skew| skew.0 as f64 / 1e9))));
 }

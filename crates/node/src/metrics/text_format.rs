@@ -32,6 +32,19 @@ impl<'a> Family<'a> {
         write_line(self.text, format_args!("{}{{{labels}}} {value}", self.name));
     }
 
+    /// Writes a sample for each item that has a value. The items come with their labels.
+    pub(crate) fn each<Item, Value: Display>(
+        mut self,
+        items: &[(String, Item)],
+        value: impl Fn(&Item) -> Option<Value>,
+    ) {
+        for (labels, item) in items {
+            if let Some(value) = value(item) {
+                self.sample(labels, value);
+            }
+        }
+    }
+
     /// Writes samples that differ in one label, whose values need no escapes.
     pub(crate) fn by(mut self, label: &str, samples: impl IntoIterator<Item = (impl Display, impl Display)>) {
         for (key, value) in samples {

@@ -21,15 +21,9 @@ pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
     let labels = |SourceStatus { tenant, kind, name, .. }: &SourceStatus| {
         format!("tenant=\"{tenant}\",kind=\"{kind}\",source=\"{}\"", escaped(name))
     };
-    let mut family = gauge(text, "plimsoll_source_failing", "1 if the latest delivery or poll of a source has failed.");
-    for source in &sources {
-        family.sample(labels(source), u8::from(source.error.is_some()));
-    }
-    let mut family =
-        gauge(text, "plimsoll_source_delivery_age_seconds", "Time since a source last delivered to this node.");
-    for source in &sources {
-        if let Some(age) = age_of(&source.delivered_at) {
-            family.sample(labels(source), age);
-        }
-    }
+    let sources: Vec<_> = sources.iter().map(|source| (labels(source), source)).collect();
+    gauge(text, "plimsoll_source_failing", "1 if the latest delivery or poll of a source has failed.")
+        .each(&sources, |source| Some(u8::from(source.error.is_some())));
+    gauge(text, "plimsoll_source_delivery_age_seconds", "Time since a source last delivered to this node.")
+        .each(&sources, |source| age_of(&source.delivered_at));
 }

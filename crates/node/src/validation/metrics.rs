@@ -19,73 +19,6 @@ use crate::metrics::text_format::{counter, escaped, gauge};
 /// How long a scrape waits for queues that are being written. Prometheus gives up after ten seconds.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// A gauge with one sample for each queue that has a value.
-struct QueueGauge {
-    name: &'static str,
-    help: &'static str,
-    value: fn(&Snapshot) -> Option<f64>,
-}
-
-const GAUGES: &[QueueGauge] = &[
-    QueueGauge {
-        name: "plimsoll_validation_last_green_age_seconds",
-        help: "Time since the last green commit was committed.",
-        value: |snapshot| snapshot.last_green_age.map(|age| age.as_secs_f64()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_commits_since_green",
-        help: "First-parent commits from the last green commit to the head.",
-        value: |snapshot| {
-            snapshot.queue.commits_since_green().and_then(|count| u32::try_from(count).ok()).map(f64::from)
-        },
-    },
-    QueueGauge {
-        name: "plimsoll_validation_breakage_degree",
-        help: "Colour of the newest commit with a verdict: 0 is green, and 1 is red.",
-        value: |snapshot| Some(snapshot.queue.colour()?.degree()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_broken_projects",
-        help: "Projects that the results of the newest commit with a verdict list as broken.",
-        value: |snapshot| Some(snapshot.results.as_ref()?.broken.into()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_results_unreadable",
-        help: "1 while the results file of the newest commit with a verdict cannot be read.",
-        value: |snapshot| Some(snapshot.results.as_ref()?.error.is_some().into()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_commit_to_verdict_seconds",
-        help: "Time from commit to verdict, for the newest commit with a verdict.",
-        value: |snapshot| snapshot.commit_to_verdict.map(|time| time.as_secs_f64()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_head_waiting_seconds",
-        help: "How long a head has waited for its build though a slot is available to it. 0 if none waits.",
-        value: |snapshot| Some(snapshot.head_waiting.as_secs_f64()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_head_given_up",
-        help: "1 while the latest finished request for the head is one that was given up.",
-        value: |snapshot| Some(snapshot.is_head_given_up.into()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_branch_unreadable",
-        help: "1 while the leader of the ledger cannot poll the branch.",
-        value: |snapshot| Some(snapshot.queue.source_error.is_some().into()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_promotion_failing",
-        help: "1 while the promoted ref cannot be moved to the last green commit.",
-        value: |snapshot| Some(snapshot.is_promotion_failing.into()),
-    },
-    QueueGauge {
-        name: "plimsoll_validation_paused",
-        help: "1 while the queue is paused.",
-        value: |snapshot| Some(snapshot.queue.is_paused.into()),
-    },
-];
-
 /// A queue that cannot be read is left out. `plimsoll_ledger_state` has the cause.
 pub(crate) async fn render_queues(queues: &Queues, text: &mut String) {
     let deadline = Instant::now() + WAIT_MAX;
@@ -98,17 +31,42 @@ pub(crate) async fn render_queues(queues: &Queues, text: &mut String) {
         }
         tokio::task::consume_budget().await;
     }
-    if snapshots.is_empty() {
-        return;
+    if !snapshots.is_empty() {
+        render_snapshots(&snapshots, text);
     }
-    for QueueGauge { name, help, value } in GAUGES {
-        let mut family = gauge(text, name, help);
-        for (labels, snapshot) in &snapshots {
-            if let Some(value) = value(snapshot) {
-                family.sample(labels, value);
-            }
-        }
-    }
+}
+
+fn render_snapshots(snapshots: &[(String, Snapshot)], text: &mut String) {
+    gauge(text, "plimsoll_validation_last_green_age_seconds", "Time since the last green commit was committed.")
+        .each(snapshots, |snapshot| snapshot.last_green_age.map(|age| age.as_secs_f64()));
+    let help = "First-parent commits from the last green commit to the head.";
+    gauge(text, "plimsoll_validation_commits_since_green", help)
+        .each(snapshots, |snapshot| snapshot.queue.commits_since_green());
+    let help = "Colour of the newest commit with a verdict: 0 is green, and 1 is red.";
+    gauge(text, "plimsoll_validation_breakage_degree", help)
+        .each(snapshots, |snapshot| Some(snapshot.queue.colour()?.degree()));
+    let help = "Projects that the results of the newest commit with a verdict list as broken.";
+    gauge(text, "plimsoll_validation_broken_projects", help)
+        .each(snapshots, |snapshot| Some(snapshot.results.as_ref()?.broken));
+    let help = "1 while the results file of the newest commit with a verdict cannot be read.";
+    gauge(text, "plimsoll_validation_results_unreadable", help)
+        .each(snapshots, |snapshot| Some(u8::from(snapshot.results.as_ref()?.error.is_some())));
+    let help = "Time from commit to verdict, for the newest commit with a verdict.";
+    gauge(text, "plimsoll_validation_commit_to_verdict_seconds", help)
+        .each(snapshots, |snapshot| snapshot.commit_to_verdict.map(|time| time.as_secs_f64()));
+    let help = "How long a head has waited for its build though a slot is available to it. 0 if none waits.";
+    gauge(text, "plimsoll_validation_head_waiting_seconds", help)
+        .each(snapshots, |snapshot| Some(snapshot.head_waiting.as_secs_f64()));
+    let help = "1 while the latest finished request for the head is one that was given up.";
+    gauge(text, "plimsoll_validation_head_given_up", help)
+        .each(snapshots, |snapshot| Some(u8::from(snapshot.is_head_given_up)));
+    gauge(text, "plimsoll_validation_branch_unreadable", "1 while the leader of the ledger cannot poll the branch.")
+        .each(snapshots, |snapshot| Some(u8::from(snapshot.queue.source_error.is_some())));
+    let help = "1 while the promoted ref cannot be moved to the last green commit.";
+    gauge(text, "plimsoll_validation_promotion_failing", help)
+        .each(snapshots, |snapshot| Some(u8::from(snapshot.is_promotion_failing)));
+    gauge(text, "plimsoll_validation_paused", "1 while the queue is paused.")
+        .each(snapshots, |snapshot| Some(u8::from(snapshot.queue.is_paused)));
 }
 
 pub(crate) fn render_webhooks(webhooks: &[Arc<Webhook>], text: &mut String) {

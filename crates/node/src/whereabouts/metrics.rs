@@ -27,7 +27,6 @@ const ENVIRONMENTS_MAX: usize = 200;
 const MEASURING_MAX: Duration = Duration::from_secs(2);
 
 struct Measured {
-    labels: String,
     lead_time: Option<Duration>,
     waiting: Option<Duration>,
 }
@@ -44,15 +43,9 @@ pub(crate) async fn render(app: &App, state: &WhereState, text: &mut String) {
     }
     state.merge_times.evict_unused();
     let help = "Median time from merge to running, of the changes that the latest deployment has brought.";
-    let mut family = gauge(text, "plimsoll_environment_lead_time_seconds", help);
-    for (labels, time) in all.iter().filter_map(|one| Some((&one.labels, one.lead_time?))) {
-        family.sample(labels, time.as_secs());
-    }
+    gauge(text, "plimsoll_environment_lead_time_seconds", help).each(&all, |one| Some(one.lead_time?.as_secs()));
     let help = "Time since the merge of the oldest change that waits for an environment; 0 if none waits.";
-    let mut family = gauge(text, "plimsoll_environment_waiting_age_seconds", help);
-    for (labels, age) in all.iter().filter_map(|one| Some((&one.labels, one.waiting?))) {
-        family.sample(labels, age.as_secs());
-    }
+    gauge(text, "plimsoll_environment_waiting_age_seconds", help).each(&all, |one| Some(one.waiting?.as_secs()));
 }
 
 async fn measure(
@@ -61,7 +54,7 @@ async fn measure(
     ledger: &Consensus,
     tenant: &TenantId,
     deadline: Instant,
-) -> Result<Vec<Measured>, LedgerError> {
+) -> Result<Vec<(String, Measured)>, LedgerError> {
     let environments = state.environments.of(ledger, tenant)?;
     let mut unmeasured = environments.in_order().await?;
     unmeasured.truncate(ENVIRONMENTS_MAX);
@@ -76,11 +69,10 @@ async fn measure(
             if Instant::now() > deadline {
                 return Ok(measured);
             }
-            measured.push(Measured {
-                labels: format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name)),
-                lead_time: lead_time(state, ledger.ledger(), &sides, environment).await?,
-                waiting: waiting(state, now, ledger.ledger(), &sides, side, &all).await?,
-            });
+            let labels = format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name));
+            let lead_time = lead_time(state, ledger.ledger(), &sides, environment).await?;
+            let waiting = waiting(state, now, ledger.ledger(), &sides, side, &all).await?;
+            measured.push((labels, Measured { lead_time, waiting }));
         }
     }
     Ok(measured)
