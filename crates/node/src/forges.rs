@@ -3,7 +3,8 @@
 //! A delivery is a hint, and a listing is the truth. Both become the same `report`, which the ledger records once and orders by the
 //! forge's time. So deliveries may be lost, repeated or reordered, and a new leader polls without any state of the former one.
 //!
-//! - `github`, `gitlab` and `gitea` are the adapters: only they know a forge's JSON.
+//! - `github`, `gitlab` and `gitea` are the adapters: only they know a forge's JSON. They share `commit_status`, and the event of
+//!   a push in `webhook`.
 //! - `recorder` decides which reports count, and submits them.
 //! - `webhook` is the shared part of the routes.
 //! - `poller` schedules the repositories of a token, `topic` chooses what to ask, and `listing` reads pages through [`crate::forge_api`].
@@ -11,6 +12,7 @@
 //! - `settings` make the `options`.
 
 pub(crate) mod comments;
+mod commit_status;
 pub(crate) mod gitea;
 pub mod github;
 pub(crate) mod gitlab;

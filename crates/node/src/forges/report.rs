@@ -18,13 +18,6 @@ pub(super) enum Report {
     Deployment(Deployment),
 }
 
-impl Report {
-    /// A push whose new head is all zeros if the ref was deleted.
-    pub(super) fn push(reference: String, head: &str) -> Self {
-        Self::Push { moved: head.contains(|digit| digit != '0').then_some(reference) }
-    }
-}
-
 pub(crate) struct PullRequest {
     pub(super) url: PullRequestUrl,
     pub(super) state: PullRequestState,

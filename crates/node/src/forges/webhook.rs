@@ -14,6 +14,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::problem::Kind;
+use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
@@ -205,6 +206,20 @@ fn secrets(forges: &Forges, forge: Forge) -> &[(TenantId, Secret)] {
 pub(super) fn event_name<'a>(headers: &'a HeaderMap, header: &str) -> Result<&'a str, ApiError> {
     let name = headers.get(header).ok_or_else(|| ApiError::bad_request(header, "must name the event"))?;
     Ok(name.to_str().unwrap_or_default())
+}
+
+/// A push at GitLab or Gitea.
+#[derive(Deserialize)]
+pub(super) struct PushEvent {
+    r#ref: String,
+    /// The new head; all zeros if the ref was deleted.
+    after: String,
+}
+
+impl PushEvent {
+    pub(super) fn report(self) -> Report {
+        Report::Push { moved: self.after.contains(|digit| digit != '0').then_some(self.r#ref) }
+    }
 }
 
 impl From<RecordError> for ApiError {

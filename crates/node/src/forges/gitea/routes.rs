@@ -10,11 +10,11 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::pulls::PullRequestEvent;
-use super::statuses::StatusEvent;
 use crate::forge_api::forge::Forge;
+use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
-use crate::forges::webhook::{TenantPath, Webhook, event_name};
+use crate::forges::webhook::{PushEvent, TenantPath, Webhook, event_name};
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
@@ -61,18 +61,9 @@ struct Repository {
     full_name: String,
 }
 
-#[derive(Deserialize)]
-struct PushEvent {
-    r#ref: String,
-    after: String,
-}
-
 async fn receive(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Result<(), ApiError> {
     let report = match event_name(headers, "x-gitea-event")? {
-        "push" => {
-            let push: PushEvent = from_json(body)?;
-            Some(Report::push(push.r#ref, &push.after))
-        }
+        "push" => Some(from_json::<PushEvent>(body)?.report()),
         "pull_request" => from_json::<PullRequestEvent>(body)?.report().map(Report::PullRequest),
         "status" => from_json::<StatusEvent>(body)?.report().map(Report::Check),
         _ => None,

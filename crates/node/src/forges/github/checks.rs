@@ -8,6 +8,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
+use crate::forges::commit_status::Status;
 use crate::forges::listing::Listing;
 use crate::forges::report::{Check, link};
 
@@ -199,40 +200,5 @@ impl CheckRun {
             link: link(self.html_url.as_deref()),
         };
         Some(Check { commit: CommitId::parse(&self.head_sha).ok()?, branch: Some(branch.to_owned()), result })
-    }
-}
-
-#[derive(Deserialize)]
-pub(super) struct StatusEvent {
-    sha: String,
-    #[serde(flatten)]
-    status: Status,
-}
-
-impl StatusEvent {
-    pub(super) fn report(&self) -> Option<Check> {
-        self.status.report(CommitId::parse(&self.sha).ok()?)
-    }
-}
-
-#[derive(Clone, Deserialize)]
-struct Status {
-    id: u64,
-    context: String,
-    state: String,
-    created_at: String,
-    target_url: Option<String>,
-}
-
-impl Status {
-    fn report(&self, commit: CommitId) -> Option<Check> {
-        let result = CheckResult {
-            check: Label::new(&self.context),
-            colour: colour(&self.state)?,
-            at: UnixNanos::from_rfc3339(&self.created_at)?,
-            id: self.id,
-            link: link(self.target_url.as_deref()),
-        };
-        Some(Check { commit, branch: None, result })
     }
 }

@@ -12,11 +12,12 @@ use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::checks::{CheckRunEvent, StatusEvent, WorkflowRunEvent};
+use super::checks::{CheckRunEvent, WorkflowRunEvent};
 use super::delivery::GithubDelivery;
 use super::deployments::DeploymentStatusEvent;
 use super::webhook_reports;
 use crate::forge_api::forge::Forge;
+use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
 use crate::forges::webhook::{TenantPath, Webhook, event_name};

@@ -16,7 +16,7 @@ use super::proof::Proof;
 use crate::forge_api::forge::Forge;
 use crate::forges::report::Report;
 use crate::forges::state::Forges;
-use crate::forges::webhook::{TenantPath, Webhook};
+use crate::forges::webhook::{PushEvent, TenantPath, Webhook};
 use crate::http::documented_problems::OfDelivery;
 use crate::http::error::ApiError;
 use crate::http::extract::from_json;
@@ -78,18 +78,9 @@ struct Event<Attributes> {
     object_attributes: Attributes,
 }
 
-#[derive(Deserialize)]
-struct PushEvent {
-    r#ref: String,
-    after: String,
-}
-
 async fn receive(webhook: &Webhook<'_>, body: &[u8]) -> Result<(), ApiError> {
     let report = match from_json::<Kind>(body)?.object_kind.as_str() {
-        "push" | "tag_push" => {
-            let push: PushEvent = from_json(body)?;
-            Some(Report::push(push.r#ref, &push.after))
-        }
+        "push" | "tag_push" => Some(from_json::<PushEvent>(body)?.report()),
         "merge_request" => from_json::<Event<MergeRequest>>(body)?.object_attributes.report().map(Report::PullRequest),
         "pipeline" => from_json::<Event<Pipeline>>(body)?.object_attributes.report().map(Report::Check),
         "deployment" => from_json::<DeploymentEvent>(body)?.report().map(Report::Deployment),
