@@ -91,7 +91,7 @@ impl Comments {
                 (notes.clone(), notes, Method::PUT)
             }
         };
-        let mut ours = self.listing().all(&format!("{list}?per_page=100"), |page: Vec<Comment>| page).await?;
+        let mut ours: Vec<Comment> = self.listing().all(&format!("{list}?per_page=100")).await?;
         ours.retain(|comment| comment.is_marked_by(author));
         // Two leaders must keep the same comment. A comment can be on two pages, if another was added meanwhile.
         ours.sort_by_key(|comment| comment.id);

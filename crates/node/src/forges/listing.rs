@@ -5,6 +5,7 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::convert::identity;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,12 +67,8 @@ impl Listing {
     }
 
     /// The items of all pages.
-    pub(super) async fn all<Content: Resource, Item>(
-        &mut self,
-        path: &str,
-        items_of: fn(Content) -> Vec<Item>,
-    ) -> Result<Vec<Item>, PollError> {
-        self.until(path, items_of, |_| false).await
+    pub(super) async fn all<Item: Resource>(&mut self, path: &str) -> Result<Vec<Item>, PollError> {
+        self.until(path, identity, |_| false).await
     }
 
     /// The reports of a list that has its newest items first, up to the first page that ends with an old one.

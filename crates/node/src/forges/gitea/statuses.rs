@@ -1,7 +1,5 @@
 //! Gitea's commit statuses. Gitea Actions reports its jobs as statuses too.
 
-use std::convert::identity;
-
 use plimsoll_domain::ledger::validation::CommitId;
 
 use crate::forge_api::poll_error::PollError;
@@ -16,7 +14,7 @@ const LISTED: u64 = 1 << 52;
 pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec<Check>, PollError> {
     // Despite its name, this order has the newest first. Without `page`, Gitea ignores `limit`.
     let path = format!("/commits/{commit}/statuses?sort=leastindex&page=1&limit=50");
-    let mut statuses: Vec<Status> = listing.all(&path, identity).await?;
+    let mut statuses: Vec<Status> = listing.all(&path).await?;
     for status in &mut statuses {
         status.id |= LISTED;
     }

@@ -1,7 +1,6 @@
 //! GitHub's three kinds of checks: workflow runs, check runs and commit statuses.
 
 use std::collections::BTreeMap;
-use std::convert::identity;
 
 use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -9,7 +8,7 @@ use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::commit_status::Status;
-use crate::forges::listing::Listing;
+use crate::forges::listing::{Listing, Resource};
 use crate::forges::report::{Check, link};
 
 /// Adds the checks of a commit to those `found` for other commits. It reads only the lists that can have one of `names`, as each list
@@ -26,7 +25,7 @@ pub(crate) async fn list(
         found.extend(workflow_runs(listing, commit).await?.iter().filter_map(WorkflowRun::report));
     }
     if !others.is_empty() {
-        let statuses: Vec<Status> = listing.all(&format!("/commits/{commit}/statuses?per_page=100"), identity).await?;
+        let statuses: Vec<Status> = listing.all(&format!("/commits/{commit}/statuses?per_page=100")).await?;
         found.extend(statuses.iter().filter_map(|status| status.report(commit.clone())));
         others.retain(|name| statuses.iter().all(|status| status.context != *name));
         others.retain(|name| !found.iter().any(|check| check.branch.is_none() && check.result.check.as_str() == *name));
@@ -37,32 +36,24 @@ pub(crate) async fn list(
     Ok(())
 }
 
-async fn workflow_runs(listing: &mut Listing, commit: &CommitId) -> Result<Vec<WorkflowRun>, PollError> {
+/// The items of a list whose pages are objects, with the items in a field that is named after them.
+async fn items<Item: Resource>(listing: &mut Listing, path: &str) -> Result<Vec<Item>, PollError> {
     #[derive(Clone, Deserialize)]
-    struct Page {
-        workflow_runs: Vec<WorkflowRun>,
+    struct Page<Item> {
+        #[serde(alias = "workflow_runs", alias = "check_suites", alias = "check_runs")]
+        items: Vec<Item>,
     }
-    listing
-        .all(&format!("/actions/runs?head_sha={commit}&event=push&per_page=100"), |page: Page| page.workflow_runs)
-        .await
+    listing.until(path, |page: Page<Item>| page.items, |_| false).await
 }
 
-async fn check_suites(listing: &mut Listing, commit: &CommitId) -> Result<Vec<CheckSuite>, PollError> {
-    #[derive(Clone, Deserialize)]
-    struct Page {
-        check_suites: Vec<CheckSuite>,
-    }
-    listing.all(&format!("/commits/{commit}/check-suites?per_page=100"), |page: Page| page.check_suites).await
+async fn workflow_runs(listing: &mut Listing, commit: &CommitId) -> Result<Vec<WorkflowRun>, PollError> {
+    items(listing, &format!("/actions/runs?head_sha={commit}&event=push&per_page=100")).await
 }
 
 /// A listed check run does not name its branch. Its suite does, or the workflow run of a job.
 async fn check_runs(listing: &mut Listing, commit: &CommitId, names: &[&str]) -> Result<Vec<Check>, PollError> {
-    #[derive(Clone, Deserialize)]
-    struct Page {
-        check_runs: Vec<CheckRun>,
-    }
-    let path = format!("/commits/{commit}/check-runs?filter=all&per_page=100");
-    let mut runs = listing.all(&path, |page: Page| page.check_runs).await?;
+    let mut runs: Vec<CheckRun> =
+        items(listing, &format!("/commits/{commit}/check-runs?filter=all&per_page=100")).await?;
     runs.retain(|run| names.contains(&run.name.as_str()));
     let (jobs, of_apps): (Vec<_>, Vec<_>) = runs.into_iter().partition(CheckRun::is_job);
     let mut found = Vec::new();
@@ -72,7 +63,7 @@ async fn check_runs(listing: &mut Listing, commit: &CommitId, names: &[&str]) ->
         found.extend(on_branches(&jobs, &branches.collect()));
     }
     if !of_apps.is_empty() {
-        let suites = check_suites(listing, commit).await?;
+        let suites: Vec<CheckSuite> = items(listing, &format!("/commits/{commit}/check-suites?per_page=100")).await?;
         let branches = suites.iter().filter_map(|suite| Some((suite.id, suite.head_branch.as_deref()?)));
         found.extend(on_branches(&of_apps, &branches.collect()));
     }

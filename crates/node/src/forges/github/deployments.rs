@@ -42,7 +42,7 @@ pub(crate) async fn list(
         }
         asked += 1;
         let statuses: Vec<Status> =
-            listing.all(&format!("/deployments/{}/statuses?per_page=100", deployment.id), identity).await?;
+            listing.all(&format!("/deployments/{}/statuses?per_page=100", deployment.id)).await?;
         for success in statuses.iter().filter_map(|status| deployment.report(status)) {
             succeeded.insert(&deployment.environment);
             found.push(success);

@@ -1,7 +1,5 @@
 //! GitLab's pipelines. A push starts one pipeline, so a commit has one check.
 
-use std::convert::identity;
-
 use plimsoll_domain::ledger::validation::{CheckResult, Colour, CommitId, Label};
 use serde::Deserialize;
 
@@ -14,8 +12,7 @@ use crate::forges::report::{Check, link};
 const CHECK: &str = "pipeline";
 
 pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec<Check>, PollError> {
-    let mut listed: Vec<Pipeline> =
-        listing.all(&format!("/pipelines?sha={commit}&source=push&per_page=100"), identity).await?;
+    let mut listed: Vec<Pipeline> = listing.all(&format!("/pipelines?sha={commit}&source=push&per_page=100")).await?;
     listed.retain(|pipeline| pipeline.colour().is_some());
     let mut found = Vec::new();
     for Pipeline { id, .. } in listed {
