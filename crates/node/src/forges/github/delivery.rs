@@ -1,11 +1,12 @@
 //! The payload of GitHub's event `pull_request`, with the fields that the ledger needs.
 
-use plimsoll_domain::ledger::directives::{NotAPullRequest, PullRequestState, PullRequestUrl, Report, RepositoryId};
+use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, Report, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
-use thiserror::Error;
 use utoipa::ToSchema;
+
+use crate::http::error::{ApiError, invalid};
 
 /// A delivery of the event `pull_request`. Other fields are ignored.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -49,27 +50,6 @@ pub(crate) struct GithubRepository {
     pub(crate) id: Option<u64>,
 }
 
-/// A field of a delivery breaks its rule.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub(crate) enum BrokenDelivery {
-    #[error("pull_request.html_url {0}")]
-    Url(#[from] NotAPullRequest),
-    #[error("pull_request.updated_at must be an RFC 3339 time, such as 2026-04-22T18:04:11Z")]
-    Time,
-    #[error("repository.id must be at most {}", RepositoryId::MAX)]
-    Repository,
-}
-
-impl BrokenDelivery {
-    pub(crate) const fn field(self) -> &'static str {
-        match self {
-            Self::Url(_) => "pull_request.html_url",
-            Self::Time => "pull_request.updated_at",
-            Self::Repository => "repository.id",
-        }
-    }
-}
-
 impl GithubDelivery {
     /// Whether the action has changed the state of the pull request.
     pub(crate) fn is_of_state(&self) -> bool {
@@ -77,13 +57,16 @@ impl GithubDelivery {
     }
 
     /// The report for the ledger; `None` if the payload does not show the state.
-    pub(crate) fn report(&self) -> Result<Option<Report>, BrokenDelivery> {
+    pub(crate) fn report(&self) -> Result<Option<Report>, ApiError> {
         let Some(state) = self.state() else { return Ok(None) };
-        let time = |text: &String| UnixNanos::from_rfc3339(text).ok_or(BrokenDelivery::Time);
+        let bad_time = || invalid("pull_request.updated_at", "must be an RFC 3339 time, such as 2026-04-22T18:04:11Z");
+        let bad_id = || invalid("repository.id", format_args!("must be at most {}", RepositoryId::MAX));
+        let time = |text: &String| UnixNanos::from_rfc3339(text).ok_or_else(bad_time);
         let number = self.repository.as_ref().and_then(|repository| repository.id);
-        let id = |number| RepositoryId::parse(number).ok_or(BrokenDelivery::Repository);
+        let id = |number| RepositoryId::parse(number).ok_or_else(bad_id);
         Ok(Some(Report {
-            url: PullRequestUrl::parse(&self.pull_request.html_url)?,
+            url: PullRequestUrl::parse(&self.pull_request.html_url)
+                .map_err(|rule| invalid("pull_request.html_url", rule))?,
             state,
             updated_at: self.pull_request.updated_at.as_ref().map(time).transpose()?,
             repository: number.map(id).transpose()?,
@@ -114,7 +97,7 @@ impl GithubDelivery {
 mod tests {
     use super::*;
 
-    fn read(action: &str, more: &str) -> Result<Option<Report>, BrokenDelivery> {
+    fn read(action: &str, more: &str) -> Result<Option<Report>, ApiError> {
         let url = "https://github.com/acme/web/pull/7";
         let text = format!(
             r#"{{"action":"{action}","number":7,"pull_request":{{"html_url":"{url}"{more}}},"repository":{{"id":4711}}}}"#
@@ -140,9 +123,10 @@ mod tests {
         let report = read("opened", r#","updated_at":"2026-04-22T18:04:11Z""#).unwrap().unwrap();
         assert_eq!(report.updated_at.unwrap().to_text(), "2026-04-22T18:04:11.000000000+00:00");
         assert_eq!(report.repository, Some(RepositoryId::new(4_711)));
-        assert_eq!(read("opened", r#","updated_at":"yesterday""#), Err(BrokenDelivery::Time));
+        let field = |error: ApiError| error.problem.field.unwrap();
+        assert_eq!(field(read("opened", r#","updated_at":"yesterday""#).unwrap_err()), "pull_request.updated_at");
         let text = r#"{"action":"opened","pull_request":{"html_url":"https://github.com/a/b/pull/7"},"repository":{"id":9007199254740992}}"#;
         let delivery: GithubDelivery = serde_json::from_str(text).unwrap();
-        assert_eq!(delivery.report(), Err(BrokenDelivery::Repository));
+        assert_eq!(field(delivery.report().unwrap_err()), "repository.id");
     }
 }

@@ -7,7 +7,6 @@ use axum::extract::State;
 use futures_util::future::{try_join, try_join_all};
 use http::{HeaderMap, StatusCode};
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
-use plimsoll_wire::problem::Kind;
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -103,10 +102,7 @@ async fn receive_pull_request(
     headers: &HeaderMap,
     delivery: &GithubDelivery,
 ) -> Result<(), ApiError> {
-    let report = delivery
-        .report()
-        .map_err(|broken| ApiError::new(Kind::InvalidField, broken.to_string()).in_field(broken.field()))?;
-    let Some(report) = report else { return Ok(()) };
+    let Some(report) = delivery.report()? else { return Ok(()) };
     let recorder = webhook.recorder()?;
     let (ledger, tenant) = (recorder.ledger, recorder.tenant);
     let reports = webhook_reports::reports(ledger.ledger(), tenant, &report, delivery.is_of_state())?;
