@@ -42,16 +42,17 @@ use plimsoll_wire::http::v1::Whereabouts;
 use self::answer_builder::{AnswerBuilder, stale};
 use self::asked_change::AskedChange;
 use self::located_change::LocatedChange;
-use self::lookup::{Lookup, LookupError};
+use self::lookup::Lookup;
 use self::search::{MATCHES_MAX, Match, search};
+use crate::http::error::ApiError;
 
 /// The answer for a text, without its age; `None` if nothing matches.
-pub(crate) async fn answer(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, LookupError> {
+pub(crate) async fn answer(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, ApiError> {
     let first = answer_as_fetched(lookup, text).await?;
     if lookup.fetch_missing().await { answer_as_fetched(lookup, text).await } else { Ok(first) }
 }
 
-async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, LookupError> {
+async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whereabouts>, ApiError> {
     let search::Matches { mut known, guessed } = search(lookup, text).await?;
     if let Some(guessed) = guessed {
         let answer = follow(lookup, &guessed).await?;
@@ -71,7 +72,7 @@ async fn answer_as_fetched(lookup: &Lookup<'_>, text: &str) -> Result<Option<Whe
 }
 
 /// The answer for one match; `None` if it has no step.
-async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts>, LookupError> {
+async fn follow(lookup: &Lookup<'_>, found: &Match) -> Result<Option<Whereabouts>, ApiError> {
     let mut answer = AnswerBuilder::default();
     let change = match found {
         Match::PullRequest(id) => AskedChange::of_pull_request(lookup, id.clone())?,

@@ -57,7 +57,12 @@ impl ApiError {
 
     /// The node is stopping: another one, or this one once it is back, will answer.
     pub(crate) fn stopping() -> Self {
-        Self::new(Kind::NotReady, "the node is stopping").retry_after(Duration::from_secs(1))
+        Self::not_ready("the node is stopping")
+    }
+
+    /// The same request is likely to succeed in a moment, or at another node.
+    pub(crate) fn not_ready(detail: impl Into<String>) -> Self {
+        Self::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1))
     }
 
     /// A query parameter or a header, `name`, cannot be parsed.
@@ -109,9 +114,7 @@ impl From<WriteError> for ApiError {
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),
             WriteError::Overloaded { retry_after } => Self::new(Kind::Overloaded, detail).retry_after(retry_after),
             WriteError::DiskFull { .. } => Self::new(Kind::DiskFull, detail),
-            WriteError::Fenced(Fence::Uncompared) => {
-                Self::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1))
-            }
+            WriteError::Fenced(Fence::Uncompared) => Self::not_ready(detail),
             WriteError::Fenced(Fence::Clock | Fence::Ahead) => {
                 Self::new(Kind::ClockFenced, detail).retry_after(OPERATOR_RETRY)
             }

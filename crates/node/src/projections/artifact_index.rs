@@ -14,15 +14,13 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::error::ReadError;
 use plimsoll_store::projection::{Position, Projections};
-use plimsoll_wire::problem::Kind;
 use plimsoll_wire::record::v1::{StoredFact, decode_fact};
-use thiserror::Error;
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 use self::tenant_index::TenantIndex;
-pub(crate) use crate::http::error::ApiError;
+use crate::http::error::ApiError;
 
 /// How long a request for an overview waits for the index. People look at those, so an early message is better than a late answer.
 pub(crate) const LIST_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -41,25 +39,6 @@ pub(crate) struct ArtifactIndex {
     tenants: Mutex<BTreeMap<TenantId, TenantIndex>>,
     /// The sequence up to which the feed is indexed. It is written with `tenants` locked.
     up_to: AtomicU64,
-}
-
-/// The index cannot be read now.
-#[derive(Debug, Error)]
-pub(crate) enum IndexError {
-    #[error(transparent)]
-    Read(#[from] ReadError),
-    /// An answer could lack artifacts. Retry, or ask another node.
-    #[error("this node is still indexing its artifacts")]
-    Rebuilding,
-}
-
-impl From<IndexError> for ApiError {
-    fn from(error: IndexError) -> Self {
-        match error {
-            IndexError::Read(error) => error.into(),
-            IndexError::Rebuilding => Self::new(Kind::NotReady, error.to_string()).retry_after(Duration::from_secs(1)),
-        }
-    }
 }
 
 impl ArtifactIndex {
@@ -88,8 +67,9 @@ impl ArtifactIndex {
         tenant: &TenantId,
         wait_max: Duration,
         read: impl FnOnce(&TenantIndex) -> Answer,
-    ) -> Result<Answer, IndexError> {
-        timeout(wait_max, self.catch_up(projections)).await.map_err(|_| IndexError::Rebuilding)??;
+    ) -> Result<Answer, ApiError> {
+        let rebuilding = |_| ApiError::not_ready("this node is still indexing its artifacts");
+        timeout(wait_max, self.catch_up(projections)).await.map_err(rebuilding)??;
         Ok(read(self.tenants.lock().await.entry(tenant.clone()).or_default()))
     }
 

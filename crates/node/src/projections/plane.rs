@@ -6,7 +6,6 @@ use std::time::Duration;
 use http::HeaderMap;
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::id::{Author, TenantId};
-use plimsoll_wire::problem::Kind;
 
 use super::artifact_index::ArtifactIndex;
 use super::metrics::{self, WriteCounters};
@@ -64,7 +63,7 @@ impl ProjectionPlane {
         let (tenant, actor) = self.app.identify(headers, Scope::Write)?;
         if self.app.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
             let detail = "the node is new, and has not reached the members of its cluster yet";
-            return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
+            return Err(ApiError::not_ready(detail));
         }
         Ok((tenant, actor.into()))
     }

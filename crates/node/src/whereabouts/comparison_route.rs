@@ -2,7 +2,6 @@
 
 use std::slice;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
@@ -133,8 +132,7 @@ impl Search<'_> {
             Some(Some(error)) => {
                 ApiError::new(Kind::NotFound, format!("{cause}. A repository cannot be read: {error}"))
             }
-            Some(None) => ApiError::new(Kind::NotReady, "this node is still reading the history")
-                .retry_after(Duration::from_secs(1)),
+            Some(None) => ApiError::not_ready("this node is still reading the history"),
         })
     }
 

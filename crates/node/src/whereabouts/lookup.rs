@@ -12,15 +12,14 @@ use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::projection::ProducedRef;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName};
-use plimsoll_store::error::ReadError;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_store::projection::{Projections, Whole};
-use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::environments::view::Environments;
+use crate::http::error::ApiError;
 use crate::packages::package_index::PackageIndex;
-use crate::projections::artifact_index::{ArtifactIndex, IndexError};
+use crate::projections::artifact_index::ArtifactIndex;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::{Followed, View, WAIT_MAX};
 
@@ -35,17 +34,6 @@ const ARTIFACTS_MAX: usize = 100;
 pub(crate) struct Indexes {
     pub(crate) artifacts: Arc<ArtifactIndex>,
     pub(crate) packages: Arc<PackageIndex>,
-}
-
-/// No answer can be given now.
-#[derive(Debug, Error)]
-pub(crate) enum LookupError {
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    #[error(transparent)]
-    Projections(#[from] ReadError),
-    #[error(transparent)]
-    Index(#[from] IndexError),
 }
 
 pub(crate) struct Lookup<'a> {
@@ -157,7 +145,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// The artifacts that have a resolved ref to a pull request, by id.
-    pub(super) async fn artifacts_of(&self, wanted: &PullRequestId) -> Result<Vec<(ArtifactId, Whole)>, LookupError> {
+    pub(super) async fn artifacts_of(&self, wanted: &PullRequestId) -> Result<Vec<(ArtifactId, Whole)>, ApiError> {
         let Some(name) = &wanted.name else { return Ok(Vec::new()) };
         let candidates = self
             .indexes

@@ -1,7 +1,5 @@
 //! Says why a text matches nothing.
 
-use std::time::Duration;
-
 use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef};
 use plimsoll_store::ledger::LedgerError;
@@ -22,7 +20,7 @@ pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError,
         |repository: &Followed| repository.name.as_ref().map_or("the repository".to_owned(), ToString::to_string);
     if let Some(reading) = lacking.iter().find(|one| one.status().state == RepositoryState::Reading) {
         let detail = format!("this node is still reading the history of {}", name(reading));
-        return Ok(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
+        return Ok(ApiError::not_ready(detail));
     }
     let url = PullRequestUrl::parse(text).ok();
     let pull_request = url.as_ref().and_then(PullRequestName::of).or_else(|| numbered(text));

@@ -7,13 +7,14 @@ use plimsoll_wire::http::v1::{StepKind, StepState};
 
 use super::answer_builder::{AnswerBuilder, Need};
 use super::asked_change::AskedChange;
-use super::lookup::{Lookup, LookupError};
+use super::lookup::Lookup;
+use crate::http::error::ApiError;
 
 pub(super) async fn add_steps(
     lookup: &Lookup<'_>,
     change: &AskedChange,
     answer: &mut AnswerBuilder,
-) -> Result<(), LookupError> {
+) -> Result<(), ApiError> {
     let Some(id) = &change.pull_request else { return Ok(()) };
     let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
     for (directive, number) in change.record.iter().flat_map(|record| record.revisions.clone()) {

@@ -11,7 +11,7 @@ use plimsoll_wire::http::v1::StepKind;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::lookup::{Lookup, LookupError};
+use super::lookup::Lookup;
 use super::not_found;
 use super::state::WhereState;
 use super::{answer, comparison_route, rollout};
@@ -86,14 +86,4 @@ pub(super) async fn begin(app: &App, head: &Parts) -> Result<Reading, ApiError> 
         ledger.catch_up_with_latest().await?;
     }
     Ok(Reading::of(ledger, caller, age_of(ledger)))
-}
-
-impl From<LookupError> for ApiError {
-    fn from(error: LookupError) -> Self {
-        match error {
-            LookupError::Ledger(error) => error.into(),
-            LookupError::Projections(error) => error.into(),
-            LookupError::Index(error) => error.into(),
-        }
-    }
 }

@@ -14,7 +14,8 @@ use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
 
 use super::asked_change::number_of;
-use super::lookup::{Lookup, LookupError, pull_request_of};
+use super::lookup::{Lookup, pull_request_of};
+use crate::http::error::ApiError;
 
 /// The most matches that are listed.
 pub(super) const MATCHES_MAX: usize = 100;
@@ -36,7 +37,7 @@ pub(super) struct Matches {
     pub(super) guessed: Option<Match>,
 }
 
-pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, LookupError> {
+pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, ApiError> {
     let mut matches = Matches::default();
     match text.split_once(':') {
         Some(("directive", id)) => matches.add_directive(lookup, id)?,
@@ -167,7 +168,7 @@ impl Matches {
         Ok(())
     }
 
-    async fn add_artifact(&mut self, lookup: &Lookup<'_>, id: &str) -> Result<(), LookupError> {
+    async fn add_artifact(&mut self, lookup: &Lookup<'_>, id: &str) -> Result<(), ApiError> {
         let Ok(id) = ArtifactId::parse(id) else { return Ok(()) };
         let Some(artifact) = lookup.projections.projection(lookup.tenant, &id).await? else { return Ok(()) };
         let mut pull_requests: Vec<PullRequestId> = artifact.refs.iter().filter_map(pull_request_of).collect();

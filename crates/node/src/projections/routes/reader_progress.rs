@@ -3,12 +3,9 @@
 //! A reader's closed time may grow only once the stream has carried the facts that it covers. So the node takes its own closed time
 //! together with the end of its feed, and the reader inherits it when the stream has reached that end.
 
-use std::time::Duration;
-
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::{Bookmark, Changes, ClosedTime, Position};
-use plimsoll_wire::problem::Kind;
 
 use super::position::{Origin, gone};
 use crate::http::app::App;
@@ -41,7 +38,7 @@ impl ReaderProgress {
             // The stream would tell the whole store as it arrives.
             Origin::Member(cluster, _) if !cluster.is_ready() && next.0.as_ref().is_none_or(ClosedTime::is_unknown) => {
                 let detail = "the node is still fetching the data of the other members";
-                return Err(ApiError::new(Kind::NotReady, detail).retry_after(Duration::from_secs(1)));
+                return Err(ApiError::not_ready(detail));
             }
             Origin::Member(cluster, foreign) => {
                 let seen = foreign.seen().map_err(gone)?;
