@@ -20,7 +20,7 @@ use super::rollout::{Context, Rollout};
 use crate::forge_api::poll_error::{PollError, RETRY};
 use crate::forges::comments::{Comments, IfMissing};
 use crate::repositories::followed::Followed;
-use crate::whereabouts::comparison::{CompareError, Comparer};
+use crate::whereabouts::comparison::Comparer;
 use crate::whereabouts::sides::Sides;
 
 /// Each new comment notifies people, and GitHub allows 500 an hour. Always the newest pull requests get them, so a repeat adds none.
@@ -79,10 +79,9 @@ impl Commenter {
         writes: Writes,
     ) -> Result<(), LedgerError> {
         let Some(from) = rollout.from else { return Ok(()) };
-        let mut pending = match rollout.comparer.between(context.ledger.ledger(), from, rollout.to).await {
+        let mut pending = match rollout.comparer.between(context.ledger.ledger(), from, rollout.to).await? {
             Ok(differences) => select(&differences, writes),
-            Err(CompareError::Ledger(error)) => return Err(error),
-            Err(CompareError::TooFarApart(limit)) => {
+            Err(limit) => {
                 context
                     .health
                     .failed(format_args!("cannot compare two deployments to {}: {limit}", rollout.environment));

@@ -9,7 +9,6 @@ use serde_json::json;
 
 use super::rollout::{Context, Rollout};
 use crate::validation::leader::webhooks::{DEPLOYED, Message};
-use crate::whereabouts::comparison::CompareError;
 
 const SOURCE: &str = "plimsoll";
 
@@ -71,11 +70,7 @@ async fn changes(
     Rollout { comparer, from, to, is_first, .. }: &Rollout,
 ) -> Result<Option<Changes>, LedgerError> {
     let Some(from) = from.filter(|_| !is_first) else { return Ok(None) };
-    let differences = match comparer.between(context.ledger.ledger(), from, *to).await {
-        Ok(differences) => differences,
-        Err(CompareError::TooFarApart(_)) => return Ok(None),
-        Err(CompareError::Ledger(error)) => return Err(error),
-    };
+    let Ok(differences) = comparer.between(context.ledger.ledger(), from, *to).await? else { return Ok(None) };
     let (mut arrives, mut leaves) = (Vec::new(), Vec::new());
     for difference in &differences {
         let list = if difference.direction == Direction::Arrives { &mut arrives } else { &mut leaves };

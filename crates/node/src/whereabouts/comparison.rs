@@ -8,7 +8,6 @@ use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
-use thiserror::Error;
 
 use super::explanation::{doubt, evidence, undone_revert};
 use super::reported_merges::{LedgerMerges, with_changes};
@@ -27,14 +26,6 @@ pub(crate) struct Comparer {
     pub(crate) history: Arc<History>,
 }
 
-#[derive(Debug, Error)]
-pub(crate) enum CompareError {
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    #[error(transparent)]
-    TooFarApart(#[from] TooFarApart),
-}
-
 impl Comparer {
     /// The commit that the subject of a deployment names, if this repository has it.
     pub(crate) fn commit_of(&self, repositories: &Repositories, subject: &Subject) -> Option<Vertex> {
@@ -47,8 +38,8 @@ impl Comparer {
         ledger: &Ledger,
         from: Vertex,
         to: Vertex,
-    ) -> Result<Vec<Difference>, CompareError> {
-        Ok(self.ask(ledger, move |changes| changes.between(from, to)).await??)
+    ) -> Result<Result<Vec<Difference>, TooFarApart>, LedgerError> {
+        self.ask(ledger, move |changes| changes.between(from, to)).await
     }
 
     /// Asks a question that may take long.

@@ -14,7 +14,7 @@ use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::answer_builder::stale;
-use super::comparison::{CompareError, Comparer};
+use super::comparison::Comparer;
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;
@@ -78,6 +78,8 @@ pub(super) async fn get_comparison(
     };
     let start = paging.after(List::Comparison, position)?.unwrap_or_default();
     let differences = comparer.between(reading.ledger.ledger(), sides[0].commit, sides[1].commit).await?;
+    let differences =
+        differences.map_err(|limit| ApiError::new(Kind::InvalidField, limit.to_string()).in_field("to"))?;
     let mut items = Vec::new();
     for difference in differences.iter().skip(start).take(paging.limit()) {
         items.push(comparer.describe(*difference).await?);
@@ -191,13 +193,4 @@ fn why_unknown(sides: &Sides<'_>, text: &str) -> Result<String, ApiError> {
         (Some(kind), _) => format!("there is no {kind} {name}"),
         (None, None) => format!("there is no environment, tag, branch or commit {name}"),
     })
-}
-
-impl From<CompareError> for ApiError {
-    fn from(error: CompareError) -> Self {
-        match error {
-            CompareError::Ledger(error) => error.into(),
-            CompareError::TooFarApart(limit) => Self::new(Kind::InvalidField, limit.to_string()).in_field("to"),
-        }
-    }
 }

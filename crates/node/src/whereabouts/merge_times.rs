@@ -11,7 +11,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 
-use super::comparison::{CompareError, Comparer};
+use super::comparison::Comparer;
 
 /// How long an entry stays after its last use. Prometheus scrapes more often.
 const CACHED_FOR: Duration = Duration::from_secs(600);
@@ -53,11 +53,7 @@ impl MergeTimes {
 }
 
 async fn compare(ledger: &Ledger, comparer: &Comparer, from: Vertex, to: Vertex) -> Result<Arrivals, LedgerError> {
-    let mut arriving = match comparer.between(ledger, from, to).await {
-        Ok(differences) => differences,
-        Err(CompareError::TooFarApart(_)) => return Ok(Arrivals::TooFarApart),
-        Err(CompareError::Ledger(error)) => return Err(error),
-    };
+    let Ok(mut arriving) = comparer.between(ledger, from, to).await? else { return Ok(Arrivals::TooFarApart) };
     arriving.retain(|one| one.direction == Direction::Arrives);
     let merged_at = |index: usize| comparer.history.committed_at(arriving[index].change.commit);
     Ok(match arriving.len() {

@@ -16,7 +16,7 @@ use crate::http::documented_problems::OfLedgerRead;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, parameters};
 use crate::http::ledger::Reading;
-use crate::whereabouts::comparison::{CompareError, Comparer};
+use crate::whereabouts::comparison::Comparer;
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
 
@@ -93,11 +93,7 @@ pub(crate) async fn list_rollout_environments(
 
 async fn gap(ledger: &Ledger, sides: &Sides<'_>, side: &Side, all: &[Side]) -> Result<Option<RolloutGap>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
-    let differences = match sides.comparer.between(ledger, side.commit, upstream.commit).await {
-        Ok(differences) => differences,
-        Err(CompareError::TooFarApart(_)) => return Ok(None),
-        Err(CompareError::Ledger(error)) => return Err(error),
-    };
+    let Ok(differences) = sides.comparer.between(ledger, side.commit, upstream.commit).await? else { return Ok(None) };
     let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count() as u64;
     Ok(Some(RolloutGap { to: upstream.to_json(sides.comparer), arrives, leaves: differences.len() as u64 - arrives }))
 }
