@@ -64,6 +64,8 @@ fn name_of(followed: &Followed) -> Option<&str> {
     followed.name.as_ref().map(RepositoryName::as_str)
 }
 
-fn only<Item>(mut items: impl Iterator<Item = Item>) -> Option<Item> {
+/// The item, if there is exactly one.
+pub(crate) fn only<Item>(items: impl IntoIterator<Item = Item>) -> Option<Item> {
+    let mut items = items.into_iter();
     items.next().filter(|_| items.next().is_none())
 }

@@ -9,6 +9,7 @@ use plimsoll_store::ledger::LedgerError;
 
 use super::lookup::Lookup;
 use crate::packages::package_index::Source;
+use crate::repositories::all::only;
 use crate::repositories::followed::Followed;
 
 /// The change that an answer is about.
@@ -129,9 +130,4 @@ fn reported_with(
         }
     }
     Ok(None)
-}
-
-fn only<Item>(items: impl IntoIterator<Item = Item>) -> Option<Item> {
-    let mut items = items.into_iter();
-    items.next().filter(|_| items.next().is_none())
 }

@@ -1,6 +1,5 @@
 //! `GET /compare`.
 
-use std::slice;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -8,7 +7,6 @@ use axum::response::Response;
 use futures_util::future::join_all;
 use http::request::Parts;
 use plimsoll_domain::history::Direction;
-use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
@@ -66,8 +64,8 @@ pub(super) async fn get_comparison(
     let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
     let search =
         Search { state: &state, environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
-    let (comparer, mut sides) =
-        search.run(candidates(&state, &reading, &asked)?).await.map_err(|error| reading.aged(error))?;
+    let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
+    let (comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
     // An environment may have moved on since the first page.
     let position = |text: &str| {
         let mut parts = text.split(' ');
@@ -98,14 +96,6 @@ pub(super) async fn get_comparison(
         items,
         stale_history: stale(&comparer.repository),
     }))
-}
-
-fn candidates<'a>(state: &'a WhereState, reading: &Reading, asked: &Compared) -> Result<&'a [Arc<Followed>], ApiError> {
-    let Some(name) = &asked.repository else { return Ok(state.repositories.of(&reading.tenant)) };
-    let named = state.repositories.named(&reading.tenant, &RepositoryName::new(name)).map(slice::from_ref);
-    named.ok_or_else(|| {
-        ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
-    })
 }
 
 /// Looks for the one repository that has both sides.

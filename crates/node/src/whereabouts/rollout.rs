@@ -5,18 +5,10 @@
 pub(super) mod changes;
 pub(super) mod environments;
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::id::TenantId;
-use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_wire::problem::Kind;
-
-use crate::http::error::ApiError;
 use crate::http::extract::{any_text, parameters};
 use crate::http::page::Limit;
-use crate::repositories::followed::Followed;
-use crate::whereabouts::state::WhereState;
 
 /// Each item costs a pass over a part of the history.
 const ITEMS_MAX: usize = 100;
@@ -44,13 +36,6 @@ fn limit(text: &str) -> Result<usize, String> {
 impl Filter {
     fn limit(&self) -> usize {
         self.limit.unwrap_or(ITEMS_MAX)
-    }
-
-    fn repositories<'a>(&self, state: &'a WhereState, tenant: &TenantId) -> Result<&'a [Arc<Followed>], ApiError> {
-        let Some(name) = &self.repository else { return Ok(state.repositories.of(tenant)) };
-        state.repositories.named(tenant, &RepositoryName::new(name)).map(std::slice::from_ref).ok_or_else(|| {
-            ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
-        })
     }
 
     /// Tells whether a text matches `search`.

@@ -2,14 +2,30 @@
 
 use std::sync::Arc;
 
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_wire::problem::Kind;
+
 use super::lookup::Indexes;
 use super::merge_times::MergeTimes;
 use crate::environments::state::AllEnvironments;
+use crate::http::error::ApiError;
 use crate::repositories::all::Repositories;
+use crate::repositories::followed::Followed;
 
 pub(crate) struct WhereState {
     pub(crate) indexes: Indexes,
     pub(crate) repositories: Repositories,
     pub(crate) environments: Arc<AllEnvironments>,
     pub(crate) merge_times: MergeTimes,
+}
+
+impl WhereState {
+    /// The repositories that the parameter `repository` selects: all of the tenant, if it is not given.
+    pub(super) fn selected(&self, tenant: &TenantId, name: Option<&str>) -> Result<&[Arc<Followed>], ApiError> {
+        let Some(name) = name else { return Ok(self.repositories.of(tenant)) };
+        self.repositories.named(tenant, &RepositoryName::new(name)).map(std::slice::from_ref).ok_or_else(|| {
+            ApiError::new(Kind::NotFound, format!("the repository {name} is not followed")).in_field("repository")
+        })
+    }
 }

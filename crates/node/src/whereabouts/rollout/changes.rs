@@ -40,7 +40,8 @@ pub(crate) async fn list_rollout_changes(
     reading: Reading,
     Query(filter): Query<Filter>,
 ) -> Result<Response, ApiError> {
-    let repositories = filter.repositories(&state, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let repositories =
+        state.selected(&reading.tenant, filter.repository.as_deref()).map_err(|error| reading.aged(error))?;
     let environments = state.environments.of(&reading.ledger, &reading.tenant)?;
     let all = environments.in_order().await?;
     let ledger = reading.ledger.ledger();

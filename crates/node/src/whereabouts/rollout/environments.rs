@@ -42,7 +42,7 @@ pub(crate) async fn list_rollout_environments(
     reading: Reading,
     Query((filter, Named { name })): Query<(Filter, Named)>,
 ) -> Result<Response, ApiError> {
-    let chosen = filter.repositories(&state, &reading.tenant).map_err(|error| reading.aged(error))?;
+    let chosen = state.selected(&reading.tenant, filter.repository.as_deref()).map_err(|error| reading.aged(error))?;
     let environments = state.environments.of(&reading.ledger, &reading.tenant)?;
     let all = environments.in_order().await?;
     let epochs = reading.epochs()?;
