@@ -1,6 +1,7 @@
 //! The parameters `limit` and `page` of lists. A page is opaque to clients; inside, it is the name of the last item
 //! before it, in hex digits, after a letter for the kind of list.
 
+use data_encoding::HEXLOWER;
 use plimsoll_domain::ledger::{Epochs, Sequence};
 use plimsoll_wire::problem::Kind;
 
@@ -12,50 +13,27 @@ const LIMIT_DEFAULT: usize = 100;
 /// The largest page: a thousand lines of a listing are some hundred kilobytes.
 const LIMIT_MAX: usize = 1_000;
 
-/// Which list a page is of.
+/// Which list a page is of, with the letter that its pages begin with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
 pub(crate) enum List {
-    Commits,
-    Comparison,
-    Deployments,
-    Directives,
-    DirectiveTree,
-    Environments,
-    Expiring,
-    Files,
-    History,
-    Packages,
-    Projections,
-    Projects,
-    Queues,
-    Repositories,
-    Requests,
-    Retirements,
-    Revisions,
-}
-
-impl List {
-    const fn letter(self) -> char {
-        match self {
-            Self::Commits => 'c',
-            Self::Comparison => 'm',
-            Self::Deployments => 'y',
-            Self::Directives => 'd',
-            Self::DirectiveTree => 't',
-            Self::Environments => 'e',
-            Self::Expiring => 'x',
-            Self::Files => 'f',
-            Self::Packages => 'k',
-            Self::History => 'h',
-            Self::Projections => 'p',
-            Self::Projects => 'j',
-            Self::Queues => 'q',
-            Self::Repositories => 'g',
-            Self::Requests => 'v',
-            Self::Retirements => 'b',
-            Self::Revisions => 'r',
-        }
-    }
+    Commits = b'c',
+    Comparison = b'm',
+    Deployments = b'y',
+    Directives = b'd',
+    DirectiveTree = b't',
+    Environments = b'e',
+    Expiring = b'x',
+    Files = b'f',
+    History = b'h',
+    Packages = b'k',
+    Projections = b'p',
+    Projects = b'j',
+    Queues = b'q',
+    Repositories = b'g',
+    Requests = b'v',
+    Retirements = b'b',
+    Revisions = b'r',
 }
 
 /// How many items a page may hold.
@@ -127,9 +105,7 @@ impl Paging {
 
 /// The page after the item with this name.
 pub(crate) fn encode(list: List, name: &str) -> String {
-    let digit = |value: u8| char::from_digit(value.into(), 16).expect("four bits are a hex digit");
-    let digits = name.bytes().flat_map(|byte| [digit(byte >> 4), digit(byte & 0xf)]);
-    std::iter::once(list.letter()).chain(digits).collect()
+    format!("{}{}", char::from(list as u8), HEXLOWER.encode(name.as_bytes()))
 }
 
 /// The page after the item of this event.
@@ -146,14 +122,8 @@ pub(crate) fn encode_numbered(list: List, number: u64, floor: u64) -> String {
 }
 
 fn decode(list: List, page: &str) -> Option<String> {
-    let digits = page.strip_prefix(list.letter())?.as_bytes();
-    if !digits.len().is_multiple_of(2) {
-        return None;
-    }
-    let value = |digit: u8| char::from(digit).to_digit(16).filter(|_| !digit.is_ascii_uppercase());
-    let bytes: Option<Vec<u8>> =
-        digits.chunks_exact(2).map(|pair| u8::try_from(value(pair[0])? << 4 | value(pair[1])?).ok()).collect();
-    String::from_utf8(bytes?).ok()
+    let digits = page.strip_prefix(char::from(list as u8))?;
+    String::from_utf8(HEXLOWER.decode(digits.as_bytes()).ok()?).ok()
 }
 
 #[cfg(test)]
