@@ -1,6 +1,6 @@
 //! Makes and verifies the HMAC signature of a webhook.
 
-use data_encoding::HEXLOWER;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use ring::hmac;
 
 use super::secret::Secret;
@@ -16,13 +16,8 @@ pub(crate) struct Signature([u8; 32]);
 impl Signature {
     /// Reads `sha256=` and 64 hex digits.
     pub(crate) fn parse(header: &[u8]) -> Option<Self> {
-        let digits = header.strip_prefix(b"sha256=").filter(|digits| digits.len() == 64)?;
-        let mut bytes = [0; 32];
-        for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-            let digit = |place: usize| char::from(pair[place]).to_digit(16);
-            *byte = u8::try_from(digit(0)? << 4 | digit(1)?).ok()?;
-        }
-        Some(Self(bytes))
+        let bytes = HEXLOWER_PERMISSIVE.decode(header.strip_prefix(b"sha256=")?).ok()?;
+        bytes.try_into().ok().map(Self)
     }
 }
 

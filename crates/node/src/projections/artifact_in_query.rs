@@ -3,10 +3,9 @@
 //! Some proxies decode `%2F` in paths, others `%63`, which changes the meaning of an artifact called `acme/web` or `changes`. They do not
 //! touch queries. So each route of one artifact has this second form, which is rewritten to the first before routing.
 
-use std::fmt::Write as _;
-
 use http::Uri;
 use http::uri::PathAndQuery;
+use percent_encoding::percent_encode_byte;
 use utoipa::openapi::path::{Operation, Parameter, ParameterIn};
 use utoipa::openapi::{OpenApi, RefOr};
 
@@ -39,9 +38,7 @@ fn in_path(uri: &Uri, rest: &str) -> Result<Uri, ApiError> {
         return Err(ApiError::bad_request(PARAMETER, "must be given in the query"));
     }
     let mut path = String::from("/projections/");
-    for byte in artifact_id.bytes() {
-        let _ = write!(path, "%{byte:02X}");
-    }
+    path.extend(artifact_id.bytes().map(percent_encode_byte));
     path.push_str(rest);
     let others: Vec<&str> = others.into_iter().filter(|pair| !pair.is_empty()).collect();
     if !others.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use thiserror::Error;
+use percent_encoding::percent_decode_str;
 
 /// What a `+` stands for: HTML forms write a space so, paths do not.
 #[derive(Clone, Copy)]
@@ -11,36 +11,22 @@ pub(super) enum Plus {
     IsSpace,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub(super) enum Undecodable {
-    #[error("is not percent-encoded: a '%' needs two hex digits after it")]
-    Encoding,
-    #[error("is not UTF-8 when it is percent-decoded")]
-    Utf8,
-}
-
 /// Decodes a segment of a path.
 pub(crate) fn segment_text(segment: &str) -> Option<Cow<'_, str>> {
     decode(segment, Plus::IsItself).ok()
 }
 
-pub(super) fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, Undecodable> {
-    let is_special = |byte: &u8| *byte == b'%' || (*byte == b'+' && matches!(plus, Plus::IsSpace));
-    if !text.bytes().any(|byte| is_special(&byte)) {
+/// The error is the rule that the text breaks.
+pub(super) fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, &'static str> {
+    let has_plus = matches!(plus, Plus::IsSpace) && text.contains('+');
+    if !has_plus && !text.contains('%') {
         return Ok(Cow::Borrowed(text));
     }
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'%' => {
-                let mut digit =
-                    || rest.next().and_then(|digit| char::from(digit).to_digit(16)).ok_or(Undecodable::Encoding);
-                u8::try_from(digit()? << 4 | digit()?).map_err(|_| Undecodable::Encoding)?
-            }
-            b'+' if is_special(&byte) => b' ',
-            other => other,
-        });
+    let has_digits = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !text.split('%').skip(1).all(has_digits) {
+        return Err("is not percent-encoded: a '%' needs two hex digits after it");
     }
-    String::from_utf8(bytes).map(Cow::Owned).map_err(|_| Undecodable::Utf8)
+    let text = if has_plus { &text.replace('+', " ") } else { text };
+    let decoded = String::from_utf8(percent_decode_str(text).collect());
+    decoded.map(Cow::Owned).map_err(|_| "is not UTF-8 when it is percent-decoded")
 }

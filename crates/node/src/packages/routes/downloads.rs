@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use plimsoll_cluster::blobs::reader::BlobReader;
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::ledger::packages::{Blob, Finalized, Package, Sha256};
@@ -174,10 +175,8 @@ fn read(reader: BlobReader) -> impl Stream<Item = io::Result<Bytes>> {
 
 /// A name as RFC 8187 writes it in a header.
 fn encoded(name: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    name.bytes()
-        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 /// A package that is closed.
