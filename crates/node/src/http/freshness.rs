@@ -43,7 +43,7 @@ impl Age {
             headers.insert(STALENESS_MS, NONE);
             return;
         };
-        headers.insert(STALENESS_MS, staleness.map_or(UNKNOWN, |staleness| millis(staleness + took)));
+        headers.insert(STALENESS_MS, staleness_header(staleness.map(|staleness| staleness + took)));
         if !regions_missing.is_empty() {
             let names: Vec<&str> = regions_missing.iter().map(|region| region.as_str()).collect();
             let value = HeaderValue::try_from(names.join(", ")).expect("regions are of visible ASCII");
@@ -52,8 +52,9 @@ impl Age {
     }
 }
 
-/// Rounded up: it is an upper bound.
-fn millis(staleness: Duration) -> HeaderValue {
+/// The value of [`STALENESS_MS`]. It is rounded up, as it is an upper bound.
+pub(crate) fn staleness_header(staleness: Option<Duration>) -> HeaderValue {
+    let Some(staleness) = staleness else { return UNKNOWN };
     let millis = staleness.as_nanos().div_ceil(1_000_000);
     HeaderValue::from(u64::try_from(millis).unwrap_or(u64::MAX))
 }

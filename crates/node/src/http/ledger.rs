@@ -24,7 +24,7 @@ use super::extract::{
     BODY_BYTES_MAX, IDEMPOTENCY_KEY, MediaType, check_media_type, command_id, command_id_text, from_json, read_up_to,
     wants_latest,
 };
-use super::freshness::STALENESS_MS;
+use super::freshness::{STALENESS_MS, staleness_header};
 use super::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::http::app::App;
 use crate::http::mounted::Mounted;
@@ -68,11 +68,7 @@ pub(crate) async fn unless_disk_hangs<T>(ledger: &Consensus, work: impl Future<O
 
 /// The staleness of the local copy, as a header.
 pub(crate) fn age_of(ledger: &Consensus) -> HeaderValue {
-    let millis = ledger.staleness().map(|staleness| staleness.as_nanos().div_ceil(1_000_000));
-    match millis.and_then(|millis| u64::try_from(millis).ok()) {
-        Some(millis) => HeaderValue::from(millis),
-        None => HeaderValue::from_static("unknown"),
-    }
+    staleness_header(ledger.staleness())
 }
 
 /// A tenant's request to read.

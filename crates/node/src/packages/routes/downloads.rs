@@ -35,7 +35,7 @@ use crate::packages::state::Packages;
 static REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
 
 /// Bytes never change under their name.
-const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("private, max-age=31536000, immutable");
+const CACHE_CONTROL: &str = "private, max-age=31536000, immutable";
 
 /// About how much of a manifest is sent at once.
 const PIECE_BYTES: usize = 64 << 10;
@@ -126,44 +126,39 @@ async fn sent(
     (blob, name): (&Blob, &str),
 ) -> Result<Response, ApiError> {
     let tag = format!("\"{}\"", blob.digest);
-    let mut response = Response::new(Body::empty());
-    let headers = response.headers_mut();
-    let mut set = |name: HeaderName, value: String| {
-        headers.insert(name, HeaderValue::try_from(value).expect("digests, numbers and encoded names are ASCII"));
-    };
-    set(header::ETAG, tag.clone());
-    set(header::ACCEPT_RANGES, "bytes".to_owned());
-    set(REPR_DIGEST.clone(), format!("sha-256=:{}:", STANDARD.encode(blob.sha256.bytes())));
-    set(header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(name)));
-    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned());
-    headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
+    let identity = [
+        (header::ETAG, tag.clone()),
+        (REPR_DIGEST.clone(), format!("sha-256=:{}:", STANDARD.encode(blob.sha256.bytes()))),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(name))),
+    ];
+    let fixed = [
+        (header::ACCEPT_RANGES, "bytes"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, CACHE_CONTROL),
+    ];
     if ranges::has(&head.headers, &tag) {
-        *response.status_mut() = StatusCode::NOT_MODIFIED;
-        return Ok(response);
+        return Ok((StatusCode::NOT_MODIFIED, identity, fixed).into_response());
     }
     // A part is defined for GET alone.
     let part = if head.method == Method::GET { part_of(&head.headers, &tag, blob.size) } else { Part::Whole };
-    let (from, to) = match part {
-        Part::Whole => (0, blob.size),
-        Part::Of(from, to) => {
-            let range = HeaderValue::try_from(format!("bytes {from}-{}/{}", to - 1, blob.size)).expect("it is ASCII");
-            response.headers_mut().insert(header::CONTENT_RANGE, range);
-            *response.status_mut() = StatusCode::PARTIAL_CONTENT;
-            (from, to)
-        }
+    let (status, from, to) = match part {
+        Part::Whole => (StatusCode::OK, 0, blob.size),
+        Part::Of(from, to) => (StatusCode::PARTIAL_CONTENT, from, to),
         Part::Outside => {
             let range = HeaderValue::try_from(format!("bytes */{}", blob.size)).expect("it is ASCII");
             let detail = format!("there are {} bytes", blob.size);
             return Err(ApiError::new(Kind::RangeOutside, detail).header(header::CONTENT_RANGE, range));
         }
     };
-    response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(to - from));
-    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-    if head.method != Method::HEAD {
-        let reader = packages.blob_store()?.read(&reading.tenant, blob, from, to).await?;
-        *response.body_mut() = Body::from_stream(read(reader));
-    }
-    Ok(response)
+    let range =
+        (part != Part::Whole).then(|| [(header::CONTENT_RANGE, format!("bytes {from}-{}/{}", to - 1, blob.size))]);
+    let content =
+        [(header::CONTENT_TYPE, "application/octet-stream"), (header::CONTENT_LENGTH, &(to - from).to_string())];
+    let body = match head.method {
+        Method::HEAD => Body::empty(),
+        _ => Body::from_stream(read(packages.blob_store()?.read(&reading.tenant, blob, from, to).await?)),
+    };
+    Ok((status, identity, fixed, range, content, body).into_response())
 }
 
 fn read(reader: BlobReader) -> impl Stream<Item = io::Result<Bytes>> {
@@ -232,7 +227,7 @@ fn manifest(
     let package = read_package(reading, path)?;
     let closed = closed(reading, &package)?;
     let tag = format!("\"{}\"", closed.manifest_digest);
-    let etag = [(header::ETAG, HeaderValue::try_from(&*tag).expect("a digest is ASCII"))];
+    let etag = [(header::ETAG, &tag)];
     if ranges::has(&head.headers, &tag) {
         return Ok((StatusCode::NOT_MODIFIED, etag).into_response());
     }
@@ -249,8 +244,7 @@ fn manifest(
         }
         (!whole.is_empty()).then(|| Ok(Bytes::from(whole)))
     }));
-    let headers =
-        [(header::CONTENT_TYPE, HeaderValue::from_static(media_type)), (header::CACHE_CONTROL, CACHE_CONTROL)];
+    let headers = [(header::CONTENT_TYPE, media_type), (header::CACHE_CONTROL, CACHE_CONTROL)];
     Ok((etag, headers, Body::from_stream(body)).into_response())
 }
 
@@ -274,9 +268,6 @@ pub(super) async fn get_archive(
     let files = reading.ledger.ledger().all_files(&reading.tenant, package.id);
     let archive = archive::stream(packages.blob_store()?.clone(), reading.tenant, files);
     let disposition = format!("attachment; filename*=UTF-8''{}.tar", encoded(package.name.as_str()));
-    let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_static("application/x-tar")),
-        (header::CONTENT_DISPOSITION, HeaderValue::try_from(disposition).expect("it is encoded")),
-    ];
+    let headers = [(header::CONTENT_TYPE, "application/x-tar"), (header::CONTENT_DISPOSITION, &disposition)];
     Ok((headers, Body::from_stream(archive)).into_response())
 }
