@@ -14,3 +14,14 @@ mod upload_joins;
 mod upload_leases;
 
 pub use options::{PackageOptions, RetentionClasses};
+use plimsoll_cluster::blobs::BlobError;
+use plimsoll_cluster::blobs::reader::BlobReader;
+
+/// The remaining bytes of a reader. The caller knows that they fit into memory.
+pub(crate) async fn read_to_end(mut reader: BlobReader) -> Result<Vec<u8>, BlobError> {
+    let mut bytes = Vec::new();
+    while let Some(piece) = reader.next().await? {
+        bytes.extend_from_slice(&piece);
+    }
+    Ok(bytes)
+}

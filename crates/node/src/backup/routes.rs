@@ -34,6 +34,7 @@ use crate::http::extract::{NoQuery, Query, from_json, number, parameters, read_w
 use crate::http::ledger::{ledger_of, not_found};
 use crate::http::mounted::Mounted;
 use crate::http::response::json;
+use crate::packages::read_to_end;
 use crate::packages::state::Packages;
 
 /// The approximate size of a page of facts or events, and the most events or files in one.
@@ -266,13 +267,8 @@ async fn get_backup_piece(
     }
     // It is read whole, so that a damaged piece is a problem document and not a broken connection.
     let read = || async {
-        let mut reader =
-            packages.blob_store()?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
-        let mut piece = Vec::new();
-        while let Some(part) = reader.next().await? {
-            piece.extend_from_slice(&part);
-        }
-        Ok(binary(piece))
+        let reader = packages.blob_store()?.read(&tenant, &blob, offset, blob.size.min(offset + PIECE_BYTES)).await?;
+        Ok(binary(read_to_end(reader).await?))
     };
     app.requests.turns.backups.run(&caller, read).await?
 }

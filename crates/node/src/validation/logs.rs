@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::error::QueueError;
 use super::queue_handle::{QueueHandle, RETRY_PAUSE, own_actor};
 use crate::packages::manifest::manifest_of;
+use crate::packages::read_to_end;
 
 pub(crate) const MEDIA_TYPE: &str = "text/plain; charset=utf-8";
 
@@ -45,12 +46,7 @@ pub(crate) async fn read(queue: &QueueHandle, attempt: &Attempt) -> Result<Optio
     let Some(package) = end.log.map(|id| ledger.package(tenant, id)).transpose()?.flatten() else { return Ok(None) };
     let Some(file) = ledger.all_files(tenant, package.id).next().transpose()? else { return Ok(None) };
     let blobs = queue.blobs.as_ref().ok_or(BlobError::Unreachable)?;
-    let mut pieces = blobs.read(tenant, &file.blob, 0, file.blob.size).await?;
-    let mut log = Vec::new();
-    while let Some(piece) = pieces.next().await? {
-        log.extend_from_slice(&piece);
-    }
-    Ok(Some(log))
+    Ok(Some(read_to_end(blobs.read(tenant, &file.blob, 0, file.blob.size).await?).await?))
 }
 
 /// Stores the end of an output. A failure is only logged: it must not cost the verdict.

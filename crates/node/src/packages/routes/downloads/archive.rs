@@ -3,13 +3,14 @@
 use std::io;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
 use plimsoll_cluster::blobs::BlobStore;
-use plimsoll_cluster::blobs::reader::BlobReader;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::packages::{File, LINK_TARGET_BYTES_MAX, SYMBOLIC_LINK, link_target};
 use plimsoll_store::ledger::LedgerError;
 use tar::{Builder, EntryType, Header};
+
+use crate::packages::read_to_end;
 
 /// The block size of tar.
 const BLOCK_BYTES: u64 = 512;
@@ -39,7 +40,7 @@ pub(super) fn stream(
                 let file = file.map_err(io::Error::other)?;
                 let read = || blobs.read(&tenant, &file.blob, 0, file.blob.size);
                 if may_be_link(&file) {
-                    let target = whole(read().await.map_err(io::Error::other)?).await?;
+                    let target = read().and_then(read_to_end).await.map_err(io::Error::other)?;
                     if let Some(target) = link_target(&file.path, &target) {
                         return Ok((link(&file, target)?, None));
                     }
@@ -63,15 +64,6 @@ pub(super) fn stream(
 /// Whether a file is a link, if its bytes are a target.
 fn may_be_link(file: &File) -> bool {
     file.media_type.as_str() == SYMBOLIC_LINK && file.blob.size <= LINK_TARGET_BYTES_MAX as u64
-}
-
-/// All bytes, which are few.
-async fn whole(mut reader: BlobReader) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    while let Some(piece) = reader.next().await.map_err(io::Error::other)? {
-        bytes.extend_from_slice(&piece);
-    }
-    Ok(bytes)
 }
 
 fn header(file: &File, kind: EntryType, mode: u32, size: u64) -> Header {
