@@ -7,6 +7,7 @@ use plimsoll_domain::ledger::packages::RetentionClass;
 use plimsoll_domain::timestamp::UnixNanos;
 
 use super::bucket::BucketOptions;
+use crate::settings::rules::entries;
 
 /// The most classes.
 const CLASSES_MAX: usize = 64;
@@ -54,7 +55,7 @@ impl FromStr for RetentionClasses {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let mut classes: Vec<(RetentionClass, Option<Duration>)> = Vec::new();
-        for class in text.split(',').map(str::trim).filter(|class| !class.is_empty()) {
+        for class in entries(text) {
             let (name, time) = class.split_once(':').ok_or_else(|| format!("{class:?} must be <class>:<time>"))?;
             let name = RetentionClass::parse(name.trim()).map_err(|rule| format!("the class {name:?} {rule}"))?;
             if classes.iter().any(|(known, _)| *known == name) {

@@ -11,7 +11,7 @@ use crate::forge_api::account::{Account, Token};
 use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
-use crate::settings::fields::Fields;
+use crate::settings::fields::{Fields, texts};
 use crate::settings::git::{GitOptions, is_path};
 use crate::settings::rules::path;
 use crate::validation::QueueSettings;
@@ -65,9 +65,7 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
 }
 
 fn patterns(list: &Value) -> Result<Vec<String>, String> {
-    let pattern = |value: &Value| Some(EnvironmentName::parse(value.as_str()?).ok()?.as_str().to_owned());
-    let values = list.as_array().filter(|values| values.len() <= PATTERNS_MAX);
-    values.and_then(|values| values.iter().map(pattern).collect()).ok_or_else(|| {
+    texts(list, ..=PATTERNS_MAX, |text| EnvironmentName::parse(text).ok().map(String::from)).ok_or_else(|| {
         format!(
             r#"must be a list of at most {PATTERNS_MAX} names of environments, such as ["staging", "production-*"]"#
         )
@@ -75,13 +73,13 @@ fn patterns(list: &Value) -> Result<Vec<String>, String> {
 }
 
 fn names(list: &Value) -> Result<Vec<EnvironmentName>, String> {
-    let name = |value: &Value| EnvironmentName::parse(value.as_str().filter(|text| !text.contains('*'))?).ok();
-    let values = list.as_array().filter(|values| values.len() <= COMMENTED_MAX);
-    values.and_then(|values| values.iter().map(name).collect()).ok_or_else(|| {
-        format!(
-            r#"must be a list of at most {COMMENTED_MAX} names without patterns, such as ["staging", "production"]"#
-        )
-    })
+    texts(list, ..=COMMENTED_MAX, |text| EnvironmentName::parse(text).ok().filter(|_| !text.contains('*'))).ok_or_else(
+        || {
+            format!(
+                r#"must be a list of at most {COMMENTED_MAX} names without patterns, such as ["staging", "production"]"#
+            )
+        },
+    )
 }
 
 /// The scheme, host and port of the web server that a git URL suggests.

@@ -10,7 +10,7 @@ use super::options::RepositoryOptions;
 use super::setup::RepositorySettings;
 use crate::settings::fields::{Fields, each, tables};
 use crate::settings::git::{GitOptions, is_path};
-use crate::settings::rules::path;
+use crate::settings::rules::{entries, path};
 use crate::settings::{Has, REPOSITORY, Setting};
 use crate::validation::settings::{DAY_S, git_names};
 
@@ -59,7 +59,7 @@ pub(crate) const fn rows<Config: Has<Locations>>() -> &'static [Setting<Config>]
 
 /// An error has the position and not the text, which may have a password.
 fn locations(text: &str) -> Result<Vec<String>, String> {
-    let texts: Vec<&str> = text.split(',').map(str::trim).filter(|text| !text.is_empty()).collect();
+    let texts: Vec<&str> = entries(text).collect();
     if texts.len() > REPOSITORIES_MAX {
         return Err(format!("must have at most {REPOSITORIES_MAX} entries, and has {}", texts.len()));
     }

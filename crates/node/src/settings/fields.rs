@@ -1,7 +1,7 @@
 //! Reads the values of a TOML table. Errors name the key and the rule. Those of a derived reader would quote the value, which may be a secret.
 
 use std::fmt::Display;
-use std::ops::RangeInclusive;
+use std::ops::{RangeBounds, RangeInclusive};
 use std::time::Duration;
 
 use toml::{Table, Value};
@@ -87,4 +87,14 @@ pub(crate) fn each<Parsed>(
         })
     });
     parsed.collect()
+}
+
+/// Reads a list of texts; `None` if it has another length, or an entry that `parse` refuses.
+pub(crate) fn texts<Parsed>(
+    list: &Value,
+    lengths: impl RangeBounds<usize>,
+    parse: impl Fn(&str) -> Option<Parsed>,
+) -> Option<Vec<Parsed>> {
+    let values = list.as_array().filter(|values| lengths.contains(&values.len()))?;
+    values.iter().map(|value| parse(value.as_str()?)).collect()
 }

@@ -1,5 +1,6 @@
 //! Rules that several settings share.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 pub(crate) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
@@ -33,4 +34,13 @@ pub(crate) fn host_and_port(text: &str) -> Result<String, String> {
 
 pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(PathBuf::from(text)) }
+}
+
+pub(crate) fn socket_address(text: &str) -> Result<SocketAddr, String> {
+    text.parse().map_err(|_| "must be <IP address>:<port>".to_owned())
+}
+
+/// The entries of a comma-separated list.
+pub(crate) fn entries(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|entry| !entry.is_empty())
 }

@@ -15,7 +15,7 @@ use super::options::{QueueOptions, RunnerOptions};
 use super::runners::github_actions::ActionsOptions;
 use crate::forge_api::address::ApiAddress;
 use crate::http::remote_server::Url;
-use crate::settings::fields::{Fields, each};
+use crate::settings::fields::{Fields, each, texts};
 use crate::settings::git::GitOptions;
 use crate::settings::rules::path;
 
@@ -98,13 +98,9 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
 }
 
 fn checks(list: &Value) -> Result<Vec<Label>, String> {
-    let name = |value: &Value| {
-        let name = Label::new(value.as_str()?);
-        (1..=255).contains(&name.as_str().len()).then_some(name)
-    };
-    let values = list.as_array().filter(|values| (1..=CHECKS_MAX).contains(&values.len()));
-    let names = values.and_then(|values| values.iter().map(name).collect());
-    names.ok_or_else(|| format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#))
+    let name = |text: &str| Some(Label::new(text)).filter(|name| (1..=255).contains(&name.as_str().len()));
+    texts(list, 1..=CHECKS_MAX, name)
+        .ok_or_else(|| format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#))
 }
 
 fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {
@@ -137,8 +133,7 @@ fn webhook(table: &Value) -> Result<WebhookOptions, String> {
         url: fields.required_text("url", Url::parse)?,
         secret_file: fields.required_text("secret_file", path)?,
         tenant: fields.text("tenant", TenantId::parse)?,
-        queues: fields
-            .value("queues", |list| queue_names(list).ok_or("must be a list of one or more names of queues"))?,
+        queues: fields.value("queues", queue_names)?,
         events: fields.value("events", event_types)?.unwrap_or_else(|| VALIDATION_EVENTS.into()),
     })
 }
@@ -151,16 +146,12 @@ fn webhook_name(text: &str) -> Result<Label, &'static str> {
 
 fn event_types(list: &Value) -> Result<Vec<&'static str>, String> {
     let all = [&VALIDATION_EVENTS[..], &[DEPLOYED]].concat();
-    let known = |value: &Value| all.iter().copied().find(|kind| value.as_str() == Some(kind));
-    let values = list.as_array().filter(|values| !values.is_empty());
-    values
-        .and_then(|values| values.iter().map(known).collect())
+    texts(list, 1.., |text| all.iter().copied().find(|kind| *kind == text))
         .ok_or_else(|| format!("must be a list of one or more of {all:?}"))
 }
 
-fn queue_names(list: &Value) -> Option<Vec<QueueName>> {
-    let names = list.as_array().filter(|names| !names.is_empty())?;
-    names.iter().map(|name| QueueName::parse(name.as_str()?).ok()).collect()
+fn queue_names(list: &Value) -> Result<Vec<QueueName>, &'static str> {
+    texts(list, 1.., |name| QueueName::parse(name).ok()).ok_or("must be a list of one or more names of queues")
 }
 
 #[cfg(test)]

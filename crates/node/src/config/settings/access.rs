@@ -5,6 +5,7 @@ use plimsoll_domain::id::TenantId;
 use crate::config::AnonRead;
 use crate::config::Setting;
 use crate::settings::TOKENS;
+use crate::settings::rules::entries;
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -18,8 +19,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same.",
         has_flag: false,
         set: |config, text| {
-            let tokens = text.split(',').map(str::trim).filter(|token| !token.is_empty());
-            let tokens = (1..).zip(tokens).map(|(place, token)| {
+            let tokens = (1..).zip(entries(text)).map(|(place, token)| {
                 token.parse().map_err(|rule: crate::http::access::TokenRule| format!("token {place}: {rule}"))
             });
             config.set_tokens(tokens.collect::<Result<_, _>>()?)

@@ -1,12 +1,10 @@
 //! Settings of the API for clients.
 
-use std::net::SocketAddr;
-
 use http::HeaderValue;
 
 use crate::config::Setting;
 use crate::http::cors::CorsOrigins;
-use crate::settings::rules::path;
+use crate::settings::rules::{entries, path, socket_address};
 
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
@@ -16,10 +14,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         meaning: "The address for clients. Port 0 picks any free port. Clients use plain HTTP unless `https_cert` is set: if other \
                   machines connect, set it, or put a reverse proxy with TLS in front of the node.",
         has_flag: true,
-        set: |config, text| {
-            config.listen = text.parse::<SocketAddr>().map_err(|_| "must be <IP address>:<port>".to_owned())?;
-            Ok(())
-        },
+        set: |config, text| socket_address(text).map(|address| config.listen = address),
     },
     Setting {
         key: "grpc_listen",
@@ -29,10 +24,7 @@ pub(super) const SETTINGS: &[Setting] = &[
                   free port, which the log shows. Clients connect over TLS if `https_cert` is set. At most 256 connections are served \
                   at once, in addition to `connections_max`.",
         has_flag: true,
-        set: |config, text| {
-            config.validation.grpc_listen = Some(text.parse().map_err(|_| "must be <IP address>:<port>".to_owned())?);
-            Ok(())
-        },
+        set: |config, text| socket_address(text).map(|address| config.validation.grpc_listen = Some(address)),
     },
     Setting {
         key: "https_cert",
@@ -63,7 +55,7 @@ pub(super) const SETTINGS: &[Setting] = &[
 ];
 
 fn origins(text: &str) -> Result<CorsOrigins, String> {
-    let origins: Vec<&str> = text.split(',').map(str::trim).filter(|origin| !origin.is_empty()).collect();
+    let origins: Vec<&str> = entries(text).collect();
     match origins.as_slice() {
         [] => Ok(CorsOrigins::None),
         ["*"] => Ok(CorsOrigins::Any),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use plimsoll_domain::id::{ClusterName, Region};
 
 use crate::config::Setting;
-use crate::settings::rules::{host_and_port, number, path};
+use crate::settings::rules::{entries, host_and_port, number, path, socket_address};
 use crate::settings::{SEED, SEEDS_MAX};
 
 pub(crate) const SETTINGS: &[Setting] = &[
@@ -16,11 +16,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
         meaning: "The address for other nodes. Port 0 picks any free port. Without this setting the node runs alone. Without `tls` it \
                   must be a loopback address.",
         has_flag: true,
-        set: |config, text| {
-            let address = text.parse().map_err(|_| "must be <IP address>:<port>".to_owned())?;
-            config.peer_listen = Some(address);
-            Ok(())
-        },
+        set: |config, text| socket_address(text).map(|address| config.peer_listen = Some(address)),
     },
     Setting {
         key: "advertise",
@@ -48,8 +44,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
                   answers sends the addresses of all other members. The list may include this node itself.",
         has_flag: true,
         set: |config, text| {
-            let seeds = text.split(',').map(str::trim).filter(|seed| !seed.is_empty()).map(host_and_port);
-            config.seed = seeds.collect::<Result<Vec<_>, _>>()?;
+            config.seed = entries(text).map(host_and_port).collect::<Result<Vec<_>, _>>()?;
             if config.seed.len() > SEEDS_MAX { Err(format!("must be at most {SEEDS_MAX}")) } else { Ok(()) }
         },
     },

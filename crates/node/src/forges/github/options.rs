@@ -9,6 +9,7 @@ use crate::forge_api::address::ApiAddress;
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
 use crate::http::secret::{self, Secret};
+use crate::settings::rules::entries;
 
 /// The most tokens, and the most secrets of webhooks: each token has a task of its own.
 const SECRETS_MAX: usize = 256;
@@ -57,11 +58,6 @@ impl GithubOptions {
     pub(crate) fn tenant_without_repositories(&self) -> Option<&TenantId> {
         self.tokens.iter().map(|(tenant, _)| tenant).find(|tenant| self.repositories_of(tenant).is_empty())
     }
-}
-
-/// The entries of a comma-separated list.
-fn entries(text: &str) -> impl Iterator<Item = &str> {
-    text.split(',').map(str::trim).filter(|entry| !entry.is_empty())
 }
 
 /// Reads `tenant:secret`, separated by commas. No error repeats a secret.
