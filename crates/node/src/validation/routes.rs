@@ -10,6 +10,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::FromRequestParts;
+use http::request::Parts;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{ProjectName, QueueName, RequestNumber};
 use plimsoll_wire::problem::Kind;
@@ -20,7 +22,7 @@ use super::error::QueueError;
 use super::queue_handle::QueueHandle;
 use super::worker_protocol::NamedAttempt;
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::parameters;
+use crate::http::extract::{parameters, path};
 use crate::http::mounted::Mounted;
 use crate::validation::state::Validation;
 
@@ -85,10 +87,25 @@ fn request_number(text: &str) -> Result<RequestNumber, &'static str> {
     RequestNumber::parse(text).ok_or("must be a positive number without leading zeros")
 }
 
-impl QueuePath {
-    fn find<'a>(&self, validation: &'a Validation, tenant: &TenantId) -> Result<&'a Arc<QueueHandle>, ApiError> {
-        validation.queues.get(tenant, &self.queue).ok_or_else(|| {
-            let detail = format!("the configuration of this node has no queue {} for the tenant {tenant}", self.queue);
+/// The queue that the path names. Each tenant has queues of its own.
+pub(super) struct NamedQueue {
+    validation: Arc<Validation>,
+    name: QueueName,
+}
+
+impl FromRequestParts<Mounted<Validation>> for NamedQueue {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, mounted: &Mounted<Validation>) -> Result<Self, ApiError> {
+        let QueuePath { queue: name } = path(head)?;
+        Ok(Self { validation: Arc::clone(&mounted.product), name })
+    }
+}
+
+impl NamedQueue {
+    fn find(&self, tenant: &TenantId) -> Result<&Arc<QueueHandle>, ApiError> {
+        self.validation.queues.get(tenant, &self.name).ok_or_else(|| {
+            let detail = format!("the configuration of this node has no queue {} for the tenant {tenant}", self.name);
             ApiError::new(Kind::NotFound, detail)
         })
     }

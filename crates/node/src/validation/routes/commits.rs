@@ -1,8 +1,5 @@
 //! The commits of a queue: their verdicts, the nearest green one, and why one is not green.
 
-use std::sync::Arc;
-
-use axum::extract::State;
 use axum::response::Response;
 use http::Uri;
 use plimsoll_domain::ledger::validation::{CommitId, LinePosition, Queue};
@@ -10,7 +7,7 @@ use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::{ForProject, QueuePath};
+use super::{ForProject, NamedQueue, QueuePath};
 use crate::http::documented_problems::OfTaggedRead;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{Query, any_text, parameters};
@@ -33,12 +30,11 @@ const COMMIT_ON_BRANCH: &str = "commit on the branch";
     responses((status = 200, description = "A page of the list, newest first.", body = v1::ValidationCommitPage), OfTaggedRead),
 )]
 pub(super) async fn list_commits(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     Query((paging, ForProject { project })): Query<(Paging, ForProject)>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let limit = paging.limit();
     let floor = reading.epochs()?.floor();
     let before = paging.after_number(List::Commits, |_| floor)?;
@@ -72,14 +68,13 @@ parameters! {
     responses((status = 200, description = "The commit.", body = v1::ValidationCommit), OfTaggedRead),
 )]
 pub(super) async fn get_commit(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     CommitPath { commit }: CommitPath,
     Query(ForProject { project }): Query<ForProject>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
-    let commit = resolve(&validation, &reading, queue, "commit", &commit).await?;
+    let queue = named.find(&reading.tenant)?;
+    let commit = resolve(&named.validation, &reading, queue, "commit", &commit).await?;
     let found = queue.read_verdicts(project.as_ref(), |verdicts| {
         verdicts.state.location(&commit)?.map_or(Ok(None), |at| views::commit(verdicts, at.position))
     });
@@ -103,13 +98,12 @@ parameters! {
     responses((status = 200, description = "The green commit, if there is one yet.", body = v1::NearestGreen), OfTaggedRead),
 )]
 pub(super) async fn get_green(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     Query((Contains { contains }, ForProject { project })): Query<(Contains, ForProject)>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
-    let commit = resolve(&validation, &reading, queue, "contains", &contains).await?;
+    let queue = named.find(&reading.tenant)?;
+    let commit = resolve(&named.validation, &reading, queue, "contains", &contains).await?;
     let found = queue.read_verdicts(project.as_ref(), |verdicts| views::nearest_green(verdicts, &commit));
     reading.tagged(&found.await?.ok_or_else(|| reading.not_found(COMMIT_ON_BRANCH))?)
 }
@@ -131,15 +125,14 @@ parameters! {
     responses((status = 200, description = "The explanation.", body = v1::ValidationWhy), OfTaggedRead),
 )]
 pub(super) async fn get_why(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     Query((Explained { commit }, ForProject { project })): Query<(Explained, ForProject)>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let commit = match commit.as_deref() {
-        Some(text) => resolve(&validation, &reading, queue, "commit", text).await?,
+        Some(text) => resolve(&named.validation, &reading, queue, "commit", text).await?,
         None => head_of(queue.state().await?).map_err(|error| reading.aged(error))?,
     };
     let queue_path = uri.path().strip_suffix("/why").unwrap_or_default();

@@ -7,7 +7,7 @@ use axum::response::Response;
 use plimsoll_domain::ledger::validation::{Action, QueueName};
 use plimsoll_wire::http::v1;
 
-use super::{ForProject, QueuePath};
+use super::{ForProject, NamedQueue, QueuePath};
 use crate::http::documented_problems::{OfIngest, OfQueueWrite, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query};
@@ -57,12 +57,11 @@ pub(super) async fn list_queues(
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfTaggedRead),
 )]
 pub(super) async fn get_queue(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     Query(ForProject { project }): Query<ForProject>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     reading.tagged(&queue.read_verdicts(project.as_ref(), views::queue).await?)
 }
 
@@ -81,13 +80,12 @@ pub(super) async fn get_queue(
     responses((status = 200, description = "The queue.", body = v1::ValidationQueue), OfQueueWrite),
 )]
 pub(super) async fn put_queue(
-    State(validation): State<Arc<Validation>>,
     AdminWriting(mut writing): AdminWriting,
-    path: QueuePath,
+    named: NamedQueue,
     _: NoQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &writing.tenant)?;
+    let queue = named.find(&writing.tenant)?;
     let put: v1::PutQueue = writing.receive_json(request).await?;
     queue.create().await?;
     writing.submit(queue.command(Action::Pause(put.paused))).await?;
@@ -109,13 +107,12 @@ pub(super) async fn put_queue(
     responses((status = 200, description = "The request of the head.", body = v1::Ingested), OfIngest),
 )]
 pub(super) async fn post_ingest(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     _: NoQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &writing.tenant)?;
+    let queue = named.find(&writing.tenant)?;
     let v1::PostIngest { force_full } = writing.receive_optional_json(request).await?;
     let ingested =
         match ingest(queue, Ingest { actor: writing.actor.clone(), id: writing.id.clone(), force_full }).await {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use http::Uri;
 use plimsoll_cluster::consensus::SubmitError;
@@ -11,8 +11,8 @@ use plimsoll_domain::ledger::validation::{Action, BuildId, CheckResult, Colour, 
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::QueuePath;
 use super::commits::find_commit;
+use super::{NamedQueue, QueuePath};
 use crate::http::documented_problems::OfVerdict;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::NoQuery;
@@ -42,14 +42,13 @@ use crate::validation::views;
     responses((status = 200, description = "The state of the commit afterwards.", body = v1::ValidationWhy), OfVerdict),
 )]
 pub(super) async fn post_report(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     _: NoQuery,
     uri: Uri,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &writing.tenant)?;
+    let queue = named.find(&writing.tenant)?;
     let report: v1::VerdictReport = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, request).await?;
     if !queue.settings.is_external {
         let detail = format!(
@@ -62,7 +61,7 @@ pub(super) async fn post_report(
     let colour = Colour::parse(&report.colour).ok_or_else(|| invalid("colour", "must be green or red"))?;
     let link = report.link.as_deref().map(link).transpose()?;
     writing.ledger.catch_up_with_latest().await?;
-    let commit = commit_on_line(&validation, queue, &report.commit).await?;
+    let commit = commit_on_line(&named.validation, queue, &report.commit).await?;
     // It arrives after all results that are known, also if the clocks differ.
     let known = queue.read(|state| state.checks(&commit)).await?.unwrap_or_default().results;
     let arrival =

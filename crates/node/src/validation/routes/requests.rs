@@ -1,15 +1,12 @@
 //! The requests of a queue, and the logs of their attempts.
 
-use std::sync::Arc;
-
-use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, header};
 use plimsoll_domain::ledger::validation::{Colour, ProjectName, RequestNumber};
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::{AttemptPath, QueuePath, RequestPath};
+use super::{AttemptPath, NamedQueue, QueuePath, RequestPath};
 use crate::http::documented_problems::{OfLedgerRead, OfTaggedRead};
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, Query, parameters};
@@ -18,7 +15,6 @@ use crate::http::page::{self, List, Paging};
 use crate::http::response::CACHE_CONTROL;
 use crate::http::tagged_reads::TaggedReading;
 use crate::validation::project_list::Selection;
-use crate::validation::state::Validation;
 use crate::validation::{logs, views};
 
 /// List the requests of a queue
@@ -29,12 +25,11 @@ use crate::validation::{logs, views};
     responses((status = 200, description = "A page of the list, newest first.", body = v1::ValidationRequestPage), OfTaggedRead),
 )]
 pub(super) async fn list_requests(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let before = paging.after(List::Requests, RequestNumber::parse)?.unwrap_or(RequestNumber::new(u64::MAX));
     let name = &queue.settings.name;
     let limit = paging.limit();
@@ -58,13 +53,12 @@ pub(super) async fn list_requests(
     responses((status = 200, description = "The request.", body = v1::ValidationRequest), OfTaggedRead),
 )]
 pub(super) async fn get_request(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     RequestPath { request: number }: RequestPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
     reading.tagged(&queue.read(|state| views::request(state, &request)).await?)
 }
@@ -87,13 +81,12 @@ parameters! {
     responses((status = 200, description = "A page of the list, by name.", body = v1::ProjectVerdictPage), OfTaggedRead),
 )]
 pub(super) async fn list_projects(
-    State(validation): State<Arc<Validation>>,
     reading: TaggedReading,
-    path: QueuePath,
+    named: NamedQueue,
     RequestPath { request: number }: RequestPath,
     Query((OfColour { colour }, paging)): Query<(OfColour, Paging)>,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let after = paging.after(List::Projects, |name| ProjectName::parse(name).ok())?;
     let selection = Selection { named: Vec::new(), colour, after, limit: paging.limit() };
     let request = queue.read(|state| state.request(number)).await?.ok_or_else(|| reading.not_found("request"))?;
@@ -111,13 +104,12 @@ pub(super) async fn list_projects(
     responses((status = 200, description = "The output.", body = String, content_type = "text/plain"), OfLedgerRead),
 )]
 pub(super) async fn get_log(
-    State(validation): State<Arc<Validation>>,
     reading: Reading,
-    path: QueuePath,
+    named: NamedQueue,
     attempt: AttemptPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let queue = path.find(&validation, &reading.tenant)?;
+    let queue = named.find(&reading.tenant)?;
     let attempt = attempt.named().read(queue).await?.ok_or_else(|| reading.not_found("attempt"))?;
     let Some(log) = logs::read(queue, &attempt).await? else {
         let detail =

@@ -1,9 +1,8 @@
 //! The routes of workers: take, renew, finish, and the results for projects.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri};
 use plimsoll_domain::ledger::Digest;
@@ -11,14 +10,13 @@ use plimsoll_domain::ledger::validation::{AttemptEnd, AttemptOutcome, Label, Run
 use plimsoll_wire::http::v1;
 use plimsoll_wire::problem::Kind;
 
-use super::{AttemptPath, QueuePath};
+use super::{AttemptPath, NamedQueue, QueuePath};
 use crate::http::documented_problems::OfWorker;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, Wait, preferred_wait};
 use crate::http::ledger::Writing;
 use crate::http::response::json;
 use crate::validation::results::RESULTS_BODY_BYTES_MAX;
-use crate::validation::state::Validation;
 use crate::validation::views;
 use crate::validation::worker_protocol::{Renewal, Worker};
 
@@ -43,17 +41,16 @@ const BODY_BYTES_MAX: usize = 8 << 20;
     ),
 )]
 pub(super) async fn take_attempt(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     _: NoQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
     let wait = preferred_wait(request.headers()).map_or(Duration::ZERO, Wait::duration);
     let take: v1::TakeAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
     // An idle worker counts as a request that waits, not as a write.
-    writing.permit = Some(validation.app.requests.limits.waits.acquire_for(&writing.tenant)?);
-    let worker = worker(&validation, &writing, &path, &take.lease)?;
+    writing.permit = Some(named.validation.app.requests.limits.waits.acquire_for(&writing.tenant)?);
+    let worker = worker(&writing, &named, &take.lease)?;
     let name = Label::new(&take.worker);
     if !(1..=255).contains(&name.as_str().len()) {
         return Err(invalid("worker", "must be a name of 1 to 255 bytes"));
@@ -85,15 +82,14 @@ pub(super) async fn take_attempt(
     responses((status = 204, description = "The lease is renewed."), OfWorker),
 )]
 pub(super) async fn renew_lease(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     attempt: AttemptPath,
     _: NoQuery,
     request: Request,
 ) -> Result<StatusCode, ApiError> {
     let renew: v1::RenewLease = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
-    let worker = worker(&validation, &writing, &path, &renew.lease)?;
+    let worker = worker(&writing, &named, &renew.lease)?;
     let run = renew.url.as_deref().map(run_at).transpose()?;
     let renewal =
         Renewal { has_started: !renew.preparing, run, output: &renew.output, output_offset: renew.output_offset };
@@ -112,15 +108,14 @@ pub(super) async fn renew_lease(
     responses((status = 200, description = "The request, with the outcome.", body = v1::ValidationRequest), OfWorker),
 )]
 pub(super) async fn finish_attempt(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     attempt: AttemptPath,
     _: NoQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
     let finish: v1::FinishAttempt = writing.receive_json_up_to(BODY_BYTES_MAX, request).await?;
-    let worker = worker(&validation, &writing, &path, &finish.lease)?;
+    let worker = worker(&writing, &named, &finish.lease)?;
     let Some(outcome) = AttemptOutcome::parse(&finish.outcome) else {
         return Err(invalid(
             "outcome",
@@ -142,31 +137,25 @@ pub(super) async fn finish_attempt(
     responses((status = 200, description = "What was recorded.", body = v1::ResultsSummary), OfWorker),
 )]
 pub(super) async fn post_results(
-    State(validation): State<Arc<Validation>>,
     mut writing: Writing,
-    path: QueuePath,
+    named: NamedQueue,
     attempt: AttemptPath,
     _: NoQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
     let report: v1::AttemptResults = writing.receive_json_up_to(RESULTS_BODY_BYTES_MAX, request).await?;
-    let worker = worker(&validation, &writing, &path, &report.lease)?;
+    let worker = worker(&writing, &named, &report.lease)?;
     Ok(json(&views::results(&worker.record_results(attempt.named(), &report.results).await?)))
 }
 
-fn worker<'a>(
-    validation: &'a Validation,
-    writing: &'a Writing,
-    path: &QueuePath,
-    secret: &str,
-) -> Result<Worker<'a>, ApiError> {
-    let queue = path.find(validation, &writing.tenant)?;
+fn worker<'a>(writing: &'a Writing, named: &'a NamedQueue, secret: &str) -> Result<Worker<'a>, ApiError> {
+    let queue = named.find(&writing.tenant)?;
     if queue.runner.is_some() || queue.settings.is_external {
         let detail =
             format!("the queue {} has the runner {}, and takes no workers", queue.settings.name, queue.runner_name());
         return Err(ApiError::new(Kind::OtherRunner, detail));
     }
-    if validation.app.is_drill {
+    if named.validation.app.is_drill {
         return Err(ApiError::new(Kind::OtherRunner, "this node was restored for a drill, and takes no workers"));
     }
     if !(16..=128).contains(&secret.len()) {
