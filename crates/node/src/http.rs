@@ -38,6 +38,7 @@ pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod signature;
 pub(crate) mod tagged_reads;
+mod tally;
 #[cfg(test)]
 mod tests;
 pub(crate) mod turns;

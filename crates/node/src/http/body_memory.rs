@@ -5,7 +5,6 @@
 //!
 //! Bodies of up to [`FREE_BYTES`] are not counted: the number of connections bounds those. So most requests never meet the bound.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use plimsoll_wire::problem::Kind;
 
 use super::access::Caller;
 use super::error::ApiError;
+use super::tally::Tally;
 
 /// All bodies together. With the uncounted small ones it keeps a node below half a gigabyte, whatever clients send.
 const BYTES_MAX: usize = 192 << 20;
@@ -31,21 +31,15 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// The memory budget of all request bodies. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct BodyMemory(Arc<Mutex<Taken>>);
+pub(crate) struct BodyMemory(Arc<Mutex<Tally<Sender>>>);
 
 /// `None` are all clients without a token.
 type Sender = Option<TenantId>;
 
-#[derive(Default)]
-struct Taken {
-    bytes: usize,
-    of_senders: BTreeMap<Sender, usize>,
-}
-
 impl BodyMemory {
     /// How many bytes are taken.
     pub(crate) fn bytes(&self) -> usize {
-        self.0.lock().bytes
+        self.0.lock().total()
     }
 
     /// Memory for a body that a tenant's token came with.
@@ -76,22 +70,18 @@ impl BodyReservation {
     /// Grows the reservation to `bytes`, if the budget allows it.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), ApiError> {
         let more = bytes.saturating_sub(self.bytes);
-        let most = self.most();
         let mut taken = self.memory.0.lock();
-        let of_sender = taken.of_senders.get(&self.sender).copied().unwrap_or_default();
-        if of_sender + more > most || taken.bytes + more > BYTES_MAX {
+        if taken.of(&self.sender) + more > self.most() || taken.total() + more > BYTES_MAX {
             return Err(overloaded("the bodies of requests use all memory that this node has for them"));
         }
-        taken.bytes += more;
-        taken.of_senders.insert(self.sender.clone(), of_sender + more);
+        taken.add(&self.sender, more);
         self.bytes += more;
         Ok(())
     }
 
     /// Whether the body takes memory that others are likely to need.
     pub(crate) fn is_scarce(&self) -> bool {
-        let taken = self.memory.0.lock();
-        self.bytes > 0 && taken.of_senders.get(&self.sender).is_some_and(|bytes| *bytes > self.most() / 2)
+        self.bytes > 0 && self.memory.0.lock().of(&self.sender) > self.most() / 2
     }
 
     const fn most(&self) -> usize {
@@ -101,16 +91,8 @@ impl BodyReservation {
 
 impl Drop for BodyReservation {
     fn drop(&mut self) {
-        if self.bytes == 0 {
-            return;
-        }
-        let mut taken = self.memory.0.lock();
-        taken.bytes -= self.bytes;
-        if let Some(of_sender) = taken.of_senders.get_mut(&self.sender) {
-            *of_sender -= self.bytes;
-            if *of_sender == 0 {
-                taken.of_senders.remove(&self.sender);
-            }
+        if self.bytes > 0 {
+            self.memory.0.lock().release(&self.sender, self.bytes);
         }
     }
 }
@@ -142,6 +124,6 @@ mod tests {
         assert!(!other.is_scarce());
         assert!(memory.of_tenant(&c).grow_to(1).is_err(), "there is no more for anyone");
         drop((first, second, anonymous, other));
-        assert_eq!((memory.bytes(), memory.0.lock().of_senders.len()), (0, 0));
+        assert_eq!((memory.bytes(), memory.0.lock().is_empty()), (0, true));
     }
 }

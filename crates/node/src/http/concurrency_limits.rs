@@ -1,6 +1,5 @@
 //! Limits the number of concurrent long-running requests, in total and for each tenant.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::access::Caller;
 use super::error::ApiError;
+use super::tally::Tally;
 
 /// Requests that wait. Each holds a timer and its connection: some kilobytes.
 const WAITS_MAX: usize = 10_000;
@@ -73,7 +73,7 @@ pub(crate) struct ConcurrencyLimit {
 }
 
 /// The number of permits of each caller that holds any.
-type Callers = Arc<Mutex<BTreeMap<Caller, usize>>>;
+type Callers = Arc<Mutex<Tally<Caller>>>;
 
 /// Admits one request, until it is dropped.
 #[must_use]
@@ -96,9 +96,8 @@ impl ConcurrencyLimit {
     /// The same for a request that may have no token.
     pub(crate) fn acquire_as(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let mut callers = self.callers.lock();
-        let taken = callers.get(caller).copied().unwrap_or_default();
         let most = self.max / TENANT_PART;
-        if taken >= most {
+        if callers.of(caller) >= most {
             let who = if caller.has_token {
                 "the tenant has reached its limit of"
             } else {
@@ -108,7 +107,7 @@ impl ConcurrencyLimit {
             return Err(ApiError::new(Kind::RateLimited, detail).retry_after(BOUND_RETRY));
         }
         let room = self.acquire()?;
-        callers.insert(caller.clone(), taken + 1);
+        callers.add(caller, 1);
         Ok(Permit { caller: caller.clone(), callers: Arc::clone(&self.callers), _room: room })
     }
 
@@ -123,13 +122,7 @@ impl ConcurrencyLimit {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let mut callers = self.callers.lock();
-        if let Some(taken) = callers.get_mut(&self.caller) {
-            *taken -= 1;
-            if *taken == 0 {
-                callers.remove(&self.caller);
-            }
-        }
+        self.callers.lock().release(&self.caller, 1);
     }
 }
 

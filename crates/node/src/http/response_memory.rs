@@ -25,6 +25,7 @@ use super::access::Caller;
 use super::body_memory::{FREE_BYTES, overloaded};
 use super::error::ApiError;
 use super::idle_connections::Activity;
+use super::tally::Tally;
 
 /// All responses together.
 const BYTES_MAX: usize = 128 << 20;
@@ -71,7 +72,7 @@ struct IsCounted;
 impl ResponseMemory {
     /// How many bytes are taken.
     pub(crate) fn bytes(&self) -> usize {
-        self.0.lock().bytes
+        self.0.lock().bytes.total()
     }
 
     /// How many connections were closed to make room.
@@ -125,8 +126,7 @@ fn usual_frame_bytes(stream: &Response) -> u64 {
 
 #[derive(Default)]
 struct Taken {
-    bytes: usize,
-    of_holders: BTreeMap<Holder, usize>,
+    bytes: Tally<Holder>,
     shares: BTreeMap<u64, Share>,
     next_number: u64,
     evictions: u64,
@@ -138,13 +138,8 @@ struct Share {
 }
 
 impl Taken {
-    fn of(&self, holder: &Holder) -> usize {
-        self.of_holders.get(holder).copied().unwrap_or_default()
-    }
-
     fn insert(&mut self, share: Share) -> u64 {
-        self.bytes += share.bytes;
-        *self.of_holders.entry(share.recipient.holder.clone()).or_default() += share.bytes;
+        self.bytes.add(&share.recipient.holder, share.bytes);
         self.next_number += 1;
         self.shares.insert(self.next_number, share);
         self.next_number
@@ -152,12 +147,7 @@ impl Taken {
 
     fn remove(&mut self, number: u64) -> Option<Share> {
         let share = self.shares.remove(&number)?;
-        let holder = &share.recipient.holder;
-        self.bytes -= share.bytes;
-        match self.of(holder) - share.bytes {
-            0 => self.of_holders.remove(holder),
-            rest => self.of_holders.insert(holder.clone(), rest),
-        };
+        self.bytes.release(&share.recipient.holder, share.bytes);
         Some(share)
     }
 
@@ -167,13 +157,13 @@ impl Taken {
         let part = if holder.is_some() { TENANT_BYTES_MAX } else { ANONYMOUS_BYTES_MAX };
         let bytes = bytes.min(part);
         loop {
-            let wanted = self.of(holder) + bytes;
-            if wanted <= part && self.bytes + bytes <= BYTES_MAX {
+            let wanted = self.bytes.of(holder) + bytes;
+            if wanted <= part && self.bytes.total() + bytes <= BYTES_MAX {
                 return true;
             }
             let evictable = self.shares.iter().filter_map(|(number, Share { recipient, .. })| {
                 let waited = recipient.connection.held_up_for()?;
-                let (is_stalled, held) = (waited >= STALLED, self.of(&recipient.holder));
+                let (is_stalled, held) = (waited >= STALLED, self.bytes.of(&recipient.holder));
                 let may_go = if recipient.holder == *holder {
                     is_stalled || when_full == WhenFull::Send
                 } else {
