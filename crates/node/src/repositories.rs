@@ -10,7 +10,7 @@ pub(crate) mod all;
 pub(crate) mod fetching;
 pub(crate) mod followed;
 mod forge_table;
-mod graph;
+pub(crate) mod graph;
 mod joining;
 pub(crate) mod metrics;
 pub(crate) mod options;

@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 
-/// A smaller history is built without another thread, which also keeps a simulation deterministic.
+/// A smaller history is built or compared without another thread, which also keeps a simulation deterministic.
 const INLINE_COMMITS_MAX: usize = 2_000;
 
 /// Force pushes leave commits behind. All is read again once they outnumber the others by this many.
@@ -159,13 +159,21 @@ impl Graph {
             snapshot.send_replace(View { history: Arc::clone(&history), heads: settled });
             View { history, heads }
         };
-        if size < INLINE_COMMITS_MAX {
-            return Ok(build());
-        }
-        // A blocking task is cancelled only when the runtime ends.
-        let built = tokio::task::spawn_blocking(build).await;
-        built.map_err(|error| error.try_into_panic().map_or(LedgerError::Closed, |panic| resume_unwind(panic)))
+        run_over(size, build).await
     }
+}
+
+/// Runs `work` on a history of this many commits: on a blocking thread, unless the history is small.
+pub(crate) async fn run_over<Output: Send + 'static>(
+    commits: usize,
+    work: impl FnOnce() -> Output + Send + 'static,
+) -> Result<Output, LedgerError> {
+    if commits < INLINE_COMMITS_MAX {
+        return Ok(work());
+    }
+    // A blocking task is cancelled only when the runtime ends.
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| error.try_into_panic().map_or(LedgerError::Closed, |panic| resume_unwind(panic)))
 }
 
 pub(super) async fn head_of(queue: &QueueHandle) -> Result<Option<CommitId>, LedgerError> {

@@ -1,6 +1,5 @@
 //! What is in a deployment: the changes between two commits of one repository.
 
-use std::panic::resume_unwind;
 use std::sync::Arc;
 
 use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
@@ -15,9 +14,7 @@ use super::verdict::validation;
 use crate::packages::package_index::Source;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
-
-/// A smaller history is compared without another thread, which also keeps a simulation deterministic.
-const INLINE_COMMITS_MAX: usize = 2_000;
+use crate::repositories::graph::run_over;
 
 /// A repository with its history at one time. Cheap to clone.
 #[derive(Clone)]
@@ -50,13 +47,7 @@ impl Comparer {
     ) -> Result<Answer, LedgerError> {
         let Self { repository, history } = self.clone();
         let ledger = ledger.clone();
-        let compare = move || with_changes(&ledger, &repository, &history, question);
-        if self.history.commit_count() < INLINE_COMMITS_MAX {
-            return compare();
-        }
-        // A blocking task is cancelled only when the runtime ends.
-        let compared = tokio::task::spawn_blocking(compare).await;
-        compared.map_err(|error| error.try_into_panic().map_or(LedgerError::Closed, |panic| resume_unwind(panic)))?
+        run_over(history.commit_count(), move || with_changes(&ledger, &repository, &history, question)).await?
     }
 
     pub(crate) async fn describe(
