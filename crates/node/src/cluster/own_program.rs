@@ -3,9 +3,11 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use ring::digest::{Context, Digest, SHA256};
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
@@ -29,21 +31,22 @@ impl OwnProgram {
     /// Computed at the first request.
     pub(crate) async fn sha256(&self) -> io::Result<&Digest> {
         let hash = async || {
-            let (mut context, mut offset) = (Context::new(&SHA256), 0);
-            while offset < self.size {
-                let piece = self.piece(offset).await?;
+            let (mut context, mut pieces) = (Context::new(&SHA256), pin!(self.pieces()));
+            while let Some(piece) = pieces.try_next().await? {
                 context.update(&piece);
-                offset += piece.len() as u64;
             }
             Ok(context.finish())
         };
         self.sha256.get_or_try_init(hash).await
     }
 
-    /// The next bytes from an offset before the end.
-    pub(crate) async fn piece(&self, offset: u64) -> io::Result<Bytes> {
-        let file = Arc::clone(&self.file);
-        let mut piece = vec![0; PIECE_BYTES.min(usize::try_from(self.size - offset).unwrap_or(usize::MAX))];
-        spawn_blocking(move || file.read_exact_at(&mut piece, offset).map(|()| piece.into())).await?
+    /// The bytes of the program, from its beginning.
+    pub(crate) fn pieces(&self) -> impl Stream<Item = io::Result<Bytes>> + use<> {
+        let (file, size) = (Arc::clone(&self.file), self.size);
+        stream::iter((0..size).step_by(PIECE_BYTES)).then(move |offset| {
+            let file = Arc::clone(&file);
+            let mut piece = vec![0; PIECE_BYTES.min(usize::try_from(size - offset).unwrap_or(usize::MAX))];
+            async move { spawn_blocking(move || file.read_exact_at(&mut piece, offset).map(|()| piece.into())).await? }
+        })
     }
 }

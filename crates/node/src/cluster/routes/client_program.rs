@@ -9,7 +9,6 @@ use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
-use futures_util::stream;
 use http::StatusCode;
 use http::request::Parts;
 use plimsoll_wire::problem::Kind;
@@ -89,15 +88,7 @@ pub(super) async fn get_client(
         ("cache-control", "private, no-cache".to_owned()),
         ("repr-digest", format!("sha-256=:{}:", STANDARD.encode(digest))),
     ];
-    let pieces = stream::try_unfold((Arc::clone(program), 0), async |(program, offset)| {
-        if offset == program.size {
-            return Ok(None);
-        }
-        let piece = program.piece(offset).await?;
-        let next = offset + piece.len() as u64;
-        Ok::<_, std::io::Error>(Some((piece, (program, next))))
-    });
-    Ok((identity, content, Body::from_stream(pieces)).into_response())
+    Ok((identity, content, Body::from_stream(program.pieces())).into_response())
 }
 
 /// The names of `uname` and of Docker, as Rust has them.
