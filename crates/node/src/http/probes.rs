@@ -86,14 +86,8 @@ const fn serves_reads(reason: Kind) -> bool {
 /// The reason to tell, of all that there are in their order: one that forbids reads comes before those that do not. So a node that has not
 /// caught up gets no reads, though its disk is full too.
 fn decisive(reasons: impl IntoIterator<Item = Kind>) -> Option<Kind> {
-    let mut first = None;
-    for reason in reasons {
-        if !serves_reads(reason) {
-            return Some(reason);
-        }
-        first.get_or_insert(reason);
-    }
-    first
+    // `false` is less than `true`, and the first of equals is chosen.
+    reasons.into_iter().min_by_key(|reason| serves_reads(*reason))
 }
 
 /// What a write would be answered with now, as far as the node itself can tell.

@@ -43,12 +43,7 @@ pub(crate) struct Leftover<B>(Option<oneshot::Receiver<B>>);
 pub(crate) fn watch<B: Body + Unpin>(request: Request<B>) -> (Request<Watched<B>>, Leftover<B>) {
     let (head, body) = request.into_parts();
     let is_along = body.is_end_stream() || body.size_hint().exact().is_some_and(|bytes| bytes <= ALONG_BYTES_MAX);
-    let (back, leftover) = if is_along {
-        (None, None)
-    } else {
-        let (back, leftover) = oneshot::channel();
-        (Some(back), Some(leftover))
-    };
+    let (back, leftover) = (!is_along).then(oneshot::channel).unzip();
     let is_awaited = head.headers.contains_key(header::EXPECT);
     let watched = Watched { body: Some(body), is_awaited, has_ended: false, back };
     (Request::from_parts(head, watched), Leftover(leftover))

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use http::request::Parts;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1;
 use tokio::time::Instant;
@@ -13,11 +12,9 @@ use utoipa_axum::routes;
 
 use super::all::Repositories;
 use super::followed::{Followed, Status};
-use crate::http::access::Scope;
-use crate::http::app::App;
 use crate::http::documented_problems::OfRepositoryList;
 use crate::http::error::ApiError;
-use crate::http::extract::Query;
+use crate::http::extract::{Query, TenantReader};
 use crate::http::mounted::Mounted;
 use crate::http::page::{self, List, Paging};
 use crate::http::response::json;
@@ -37,12 +34,10 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<Repositories>> {
     responses((status = 200, description = "A page of the list.", body = v1::RepositoryPage), OfRepositoryList),
 )]
 async fn list_repositories(
-    app: App,
     State(repositories): State<Arc<Repositories>>,
-    head: Parts,
+    TenantReader(tenant): TenantReader,
+    Query(paging): Query<Paging>,
 ) -> Result<Response, ApiError> {
-    let tenant = app.authorize(&head.headers, Scope::Read)?.tenant;
-    let Query(paging) = Query::<Paging>::of(&head.uri)?;
     let after = paging.after(List::Repositories, |label| Some(label.to_owned()))?;
     let all = repositories.of(&tenant);
     let rest = &all[after.map_or(0, |after| all.partition_point(|followed| followed.label <= after))..];
