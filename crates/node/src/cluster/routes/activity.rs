@@ -70,7 +70,7 @@ async fn of_artifacts(
     tenant: &TenantId,
     limit: usize,
 ) -> Result<Vec<Activity>, ApiError> {
-    let changed = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.changed().clone());
+    let changed = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.changed.clone());
     let members = app.cluster.as_ref().map(|cluster| cluster.members()).unwrap_or_default();
     let region_of = |node: NodeId| match members.iter().find(|status| status.member.node == node) {
         Some(status) => Some(status.member.region.to_string()),

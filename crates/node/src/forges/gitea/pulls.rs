@@ -20,17 +20,11 @@ pub(crate) async fn list(listing: &mut Listing, since: UnixNanos) -> Result<Vec<
 
 #[derive(Deserialize)]
 pub(super) struct PullRequestEvent {
-    pull_request: Pull,
-}
-
-impl PullRequestEvent {
-    pub(super) fn report(&self) -> Option<PullRequest> {
-        self.pull_request.report()
-    }
+    pub(super) pull_request: Pull,
 }
 
 #[derive(Clone, Deserialize)]
-struct Pull {
+pub(super) struct Pull {
     html_url: String,
     state: String,
     merged: bool,
@@ -39,7 +33,7 @@ struct Pull {
 }
 
 impl Pull {
-    fn report(&self) -> Option<PullRequest> {
+    pub(super) fn report(&self) -> Option<PullRequest> {
         let state = match self.state.as_str() {
             _ if self.merged => PullRequestState::Merged,
             "open" => PullRequestState::Open,

@@ -64,7 +64,7 @@ struct Repository {
 async fn receive(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Result<(), ApiError> {
     let report = match event_name(headers, "x-gitea-event")? {
         "push" => Some(from_json::<PushEvent>(body)?.report()),
-        "pull_request" => from_json::<PullRequestEvent>(body)?.report().map(Report::PullRequest),
+        "pull_request" => from_json::<PullRequestEvent>(body)?.pull_request.report().map(Report::PullRequest),
         "status" => from_json::<StatusEvent>(body)?.report().map(Report::Check),
         _ => None,
     };

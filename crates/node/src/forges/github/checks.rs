@@ -85,17 +85,11 @@ fn colour(conclusion: &str) -> Option<Colour> {
 
 #[derive(Deserialize)]
 pub(super) struct WorkflowRunEvent {
-    workflow_run: WorkflowRun,
-}
-
-impl WorkflowRunEvent {
-    pub(super) fn report(&self) -> Option<Check> {
-        self.workflow_run.report()
-    }
+    pub(super) workflow_run: WorkflowRun,
 }
 
 #[derive(Clone, Deserialize)]
-struct WorkflowRun {
+pub(super) struct WorkflowRun {
     id: u64,
     check_suite_id: Option<u64>,
     /// The workflow's file, such as `.github/workflows/ci.yml`, sometimes with `@` and a ref after it.
@@ -122,7 +116,7 @@ impl WorkflowRun {
         self.head_branch.as_deref().filter(|_| self.event == "push" && self.head_repository == self.repository)
     }
 
-    fn report(&self) -> Option<Check> {
+    pub(super) fn report(&self) -> Option<Check> {
         let conclusion = self.conclusion.as_deref().filter(|_| self.status.as_deref() == Some("completed"))?;
         let result = CheckResult {
             check: Label::new(self.path.as_deref()?.split('@').next()?.rsplit('/').next()?),

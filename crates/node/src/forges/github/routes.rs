@@ -86,7 +86,7 @@ async fn receive(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Res
             let push: PushEvent = from_json(body)?;
             Some(Report::Push { moved: (!push.deleted).then_some(push.r#ref) })
         }
-        "workflow_run" => from_json::<WorkflowRunEvent>(body)?.report().map(Report::Check),
+        "workflow_run" => from_json::<WorkflowRunEvent>(body)?.workflow_run.report().map(Report::Check),
         "check_run" => from_json::<CheckRunEvent>(body)?.report().map(Report::Check),
         "status" => from_json::<StatusEvent>(body)?.report().map(Report::Check),
         "deployment_status" => from_json::<DeploymentStatusEvent>(body)?.report().map(Report::Deployment),

@@ -24,9 +24,12 @@ pub(crate) struct TenantIndex {
     pull_requests: Generations<ArtifactId, PULL_REQUESTS_MAX>,
     /// The hashes of resolutions, by artifact and ref.
     resolutions: Generations<u64, RESOLUTIONS_MAX>,
-    statuses: BTreeSet<Status>,
-    changed: BTreeMap<Timestamp, ArtifactId>,
-    conflicts: BTreeMap<Timestamp, ArtifactId>,
+    /// The statuses that transitions have set.
+    pub(crate) statuses: BTreeSet<Status>,
+    /// The artifacts of the latest transitions and retirements, by stamp.
+    pub(crate) changed: BTreeMap<Timestamp, ArtifactId>,
+    /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
+    pub(crate) conflicts: BTreeMap<Timestamp, ArtifactId>,
 }
 
 impl TenantIndex {
@@ -54,21 +57,6 @@ impl TenantIndex {
     /// The artifacts that may have a ref to a pull request.
     pub(crate) fn artifacts_of(&self, name: &PullRequestName) -> BTreeSet<ArtifactId> {
         self.pull_requests.get(hash(name)).cloned().collect()
-    }
-
-    /// The statuses that transitions have set.
-    pub(crate) const fn statuses(&self) -> &BTreeSet<Status> {
-        &self.statuses
-    }
-
-    /// The artifacts of the latest transitions and retirements, by stamp.
-    pub(crate) const fn changed(&self) -> &BTreeMap<Timestamp, ArtifactId> {
-        &self.changed
-    }
-
-    /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
-    pub(crate) const fn conflicts(&self) -> &BTreeMap<Timestamp, ArtifactId> {
-        &self.conflicts
     }
 }
 

@@ -93,7 +93,7 @@ async fn recent_conflicts(
     limit: usize,
 ) -> Result<Vec<ArtifactConflicts>, ApiError> {
     let tenant = &caller.tenant;
-    let of_refs = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts().clone());
+    let of_refs = index.read(&app.projections, tenant, LIST_WAIT_MAX, |index| index.conflicts.clone());
     let mut candidates = of_refs.await?;
     candidates.extend(app.projections.artifacts_with_reuses(tenant, REUSES_READ_MAX)?);
     candidates.retain(|stamp, _| Some(stamp.time) >= since);

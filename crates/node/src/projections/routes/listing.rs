@@ -96,7 +96,7 @@ pub(super) async fn list_statuses(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let statuses = plane.index.read(&plane.app.projections, &tenant, LIST_WAIT_MAX, |index| {
-        index.statuses().iter().map(ToString::to_string).collect()
+        index.statuses.iter().map(ToString::to_string).collect()
     });
     Ok(cacheable_json(&NameList { items: statuses.await? }))
 }
