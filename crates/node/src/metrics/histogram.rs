@@ -7,39 +7,25 @@ use std::time::Duration;
 
 use super::text_format::write_line;
 
-/// Upper bounds of the buckets, and how Prometheus is told of them in seconds. A cursor from memory takes about 100 µs
-/// under load, a write one sync, a wait up to a minute.
-const BOUNDS: [(Duration, &str); 15] = [
-    (Duration::from_micros(100), "0.0001"),
-    (Duration::from_micros(250), "0.00025"),
-    (Duration::from_micros(500), "0.0005"),
-    (Duration::from_millis(1), "0.001"),
-    (Duration::from_micros(2_500), "0.0025"),
-    (Duration::from_millis(5), "0.005"),
-    (Duration::from_millis(10), "0.01"),
-    (Duration::from_millis(25), "0.025"),
-    (Duration::from_millis(50), "0.05"),
-    (Duration::from_millis(100), "0.1"),
-    (Duration::from_millis(250), "0.25"),
-    (Duration::from_millis(500), "0.5"),
-    (Duration::from_secs(1), "1"),
-    (Duration::from_secs(10), "10"),
-    (Duration::from_secs(60), "60"),
+/// Upper bounds of the buckets. A cursor from memory takes about 100 µs under load, a write one sync, a wait up to a minute.
+const BOUNDS_MICROS: [u64; 15] = [
+    100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 10_000_000,
+    60_000_000,
 ];
 
 /// The counts of the buckets, and the sum of all durations.
 #[derive(Debug, Default)]
 pub(crate) struct Histogram {
     /// How many fell into each bucket; the last is for what exceeds every bound.
-    counts: [AtomicU64; BOUNDS.len() + 1],
+    counts: [AtomicU64; BOUNDS_MICROS.len() + 1],
     sum_nanos: AtomicU64,
 }
 
 impl Histogram {
     pub(crate) fn record(&self, duration: Duration) {
-        let bucket = BOUNDS.iter().position(|(bound, _)| duration <= *bound).unwrap_or(BOUNDS.len());
-        self.counts[bucket].fetch_add(1, Ordering::Relaxed);
         let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        let bucket = BOUNDS_MICROS.iter().position(|bound| nanos <= bound * 1_000).unwrap_or(BOUNDS_MICROS.len());
+        self.counts[bucket].fetch_add(1, Ordering::Relaxed);
         self.sum_nanos.fetch_add(nanos, Ordering::Relaxed);
     }
 
@@ -52,7 +38,8 @@ impl Histogram {
             return;
         }
         let mut below = 0;
-        for ((_, bound), count) in BOUNDS.iter().zip(&counts) {
+        for (bound, count) in BOUNDS_MICROS.into_iter().zip(&counts) {
+            let bound = Duration::from_micros(bound).as_secs_f64();
             below += count;
             write_line(text, format_args!("{name}_bucket{{{labels},le=\"{bound}\"}} {below}"));
         }
@@ -90,9 +77,14 @@ mod tests {
 
     #[test]
     fn bucket_bounds_ascend_and_are_labelled_in_seconds() {
-        assert!(BOUNDS.is_sorted_by(|(a, _), (b, _)| a < b));
-        for (bound, text) in BOUNDS {
-            assert_eq!(text.parse(), Ok(bound.as_secs_f64()));
-        }
+        assert!(BOUNDS_MICROS.is_sorted_by(|a, b| a < b));
+        let (histogram, mut text) = (Histogram::default(), String::new());
+        histogram.record(Duration::ZERO);
+        histogram.render("x", "a=\"b\"", &mut text);
+        let labels: Vec<_> = text.lines().filter_map(|line| line.split('"').nth(3)).collect();
+        assert_eq!(
+            labels.join(" "),
+            "0.0001 0.00025 0.0005 0.001 0.0025 0.005 0.01 0.025 0.05 0.1 0.25 0.5 1 10 60 +Inf"
+        );
     }
 }
