@@ -37,7 +37,6 @@ pub(crate) struct Metrics {
     /// The indexes into `requests` of each route's methods. The last index is for requests that match no route.
     routes: matchit::Router<Vec<(Method, usize)>>,
     connections: Arc<AtomicU64>,
-    streams: Arc<AtomicU64>,
     waiters: Arc<AtomicU64>,
 }
 
@@ -112,13 +111,7 @@ impl Metrics {
         for (path, methods) in by_path {
             routes.insert(path, methods).expect("the HTTP router, of the same library, took these paths");
         }
-        Self {
-            requests: requests.into(),
-            routes,
-            connections: Arc::default(),
-            streams: Arc::default(),
-            waiters: Arc::default(),
-        }
+        Self { requests: requests.into(), routes, connections: Arc::default(), waiters: Arc::default() }
     }
 
     /// The index of a request's counters, for [`Metrics::at`].
@@ -139,18 +132,12 @@ impl Metrics {
         Open::new(&self.connections)
     }
 
-    /// Counts a stream of events until the result is dropped.
-    pub(crate) fn stream(&self) -> Open {
-        Open::new(&self.streams)
-    }
-
     /// Counts a request that waits for a change until the result is dropped.
     pub(crate) fn waiter(&self) -> Open {
         Open::new(&self.waiters)
     }
 
     pub(crate) fn render(&self, text: &mut String) {
-        gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.").value(load(&self.streams));
         gauge(text, "plimsoll_http_connections", "Open connections.").value(load(&self.connections));
         gauge(text, "plimsoll_waiters", "Requests that wait for a projection to change.").value(load(&self.waiters));
         let mut family = counter(

@@ -25,7 +25,6 @@ use super::visit::Visit;
 use crate::http::app::stopped;
 use crate::http::concurrency_limits::Permit;
 use crate::http::response::event_stream;
-use crate::metrics::Open;
 use crate::repositories::followed;
 
 /// The script takes a node for gone if it misses two heartbeats.
@@ -83,7 +82,6 @@ struct Follower {
     histories: Vec<watch::Receiver<followed::View>>,
     last: Option<Rendering>,
     _permit: Permit,
-    _counted: Open,
 }
 
 #[derive(Clone, Copy)]
@@ -113,7 +111,7 @@ impl Follower {
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
         let repositories = visit.api.console.repositories.of(tenant);
         let histories = repositories.iter().map(|repository| repository.watch_history()).collect();
-        Self { artifacts, ledger, histories, last: None, _permit: permit, _counted: app.metrics.stream(), visit }
+        Self { artifacts, ledger, histories, last: None, _permit: permit, visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.

@@ -88,6 +88,10 @@ impl ConcurrencyLimit {
         Self { what, max, room: Arc::new(Semaphore::new(max)), callers: Arc::default() }
     }
 
+    pub(crate) fn in_use(&self) -> usize {
+        self.max - self.room.available_permits()
+    }
+
     /// A permit, unless the node or the tenant has reached its limit.
     pub(crate) fn acquire_for(&self, tenant: &TenantId) -> Result<Permit, ApiError> {
         self.acquire_as(&Caller::with_token(tenant))

@@ -14,6 +14,8 @@ pub(crate) fn render(app: &App, text: &mut String) {
     counter(text, "plimsoll_log_lines_lost_total", help).value((app.log_lines_lost)());
     app.health.render(text);
 
+    gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.")
+        .value(app.requests.limits.event_streams.in_use());
     app.metrics.render(text);
     let help = "Memory used by the bodies of requests, at most 192 MiB. Small bodies are not counted.";
     gauge(text, "plimsoll_body_memory_bytes", help).value(app.requests.body_memory.bytes());

@@ -29,7 +29,6 @@ use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, age_of, disk_hangs, ledger_of};
 use crate::http::page::Limit;
 use crate::http::response::{HEARTBEAT, event_stream};
-use crate::metrics::Open;
 
 /// How long a request at the end of the events waits for the next one, if it says nothing else.
 const WAIT: Duration = Duration::from_secs(30);
@@ -347,7 +346,6 @@ struct Follower {
     reader: Reader,
     heartbeat: Instant,
     _permit: Permit,
-    _counted: Open,
 }
 
 fn stream_of(reader: Reader, headers: &HeaderMap) -> Result<Response, ApiError> {
@@ -360,7 +358,6 @@ fn stream_of(reader: Reader, headers: &HeaderMap) -> Result<Response, ApiError> 
     let revoked = reader.app.access.revoked(headers);
     let follower = Follower {
         _permit: reader.app.requests.limits.event_streams.acquire_as(&reader.caller)?,
-        _counted: reader.app.metrics.stream(),
         heartbeat: Instant::now(),
         reader,
     };

@@ -30,7 +30,6 @@ use crate::http::documented_problems::OfChanges;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text, parameters};
 use crate::http::response::{HEARTBEAT, event_stream};
-use crate::metrics::Open;
 
 /// Between two looks at the feed where little happens, and between two pages of a backlog.
 const PAGE_PAUSE: Duration = Duration::from_millis(10);
@@ -105,7 +104,6 @@ pub(super) async fn get_changes(
         progress: app.projections.watch_progress(),
         stopping: app.stopping.clone(),
         _permit: app.requests.limits.event_streams.acquire_as(&caller)?,
-        _counted: app.metrics.stream(),
         tenant: caller.tenant,
         app,
     };
@@ -137,7 +135,6 @@ struct Follower {
     progress: watch::Receiver<Progress>,
     stopping: watch::Receiver<bool>,
     _permit: Permit,
-    _counted: Open,
 }
 
 /// What a follower does next.
