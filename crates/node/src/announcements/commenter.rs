@@ -168,7 +168,7 @@ fn select(differences: &[Difference], writes: Writes) -> Vec<Pending> {
 async fn listed(context: &Context, comparer: &Comparer, names: &[EnvironmentName]) -> Result<Vec<Listed>, LedgerError> {
     let environments = context.environments()?;
     let all = environments.in_order().await?;
-    let sides = Sides { comparer, repositories: &context.all.repositories, environments: &environments };
+    let sides = Sides { comparer, environments: &environments };
     let prefix = EnvironmentPrefix(comparer.repository.name.as_ref());
     let mut listed = Vec::new();
     for name in names {

@@ -67,7 +67,7 @@ impl Context {
         let baseline = self.consumer.baseline(&self.ledger.ledger().tenant(&self.tenant), &name)?;
         let mut from = baseline.and_then(|subject| comparer.commit_of(repositories, &subject));
         if from.is_none() {
-            let sides = Sides { comparer: &comparer, repositories, environments: &self.environments()? };
+            let sides = Sides { comparer: &comparer, environments: &self.environments()? };
             let earlier =
                 sides.deployed_commits(environment).find(|one| !one.as_ref().is_ok_and(|one| one.sequence >= sequence));
             from = earlier.transpose()?.map(|earlier| earlier.commit);

@@ -23,10 +23,10 @@ use crate::repositories::all::Repositories;
 const PAGE: usize = 100;
 
 pub(crate) struct Environments<'a> {
-    ledger: &'a Ledger,
+    pub(crate) ledger: &'a Ledger,
     tenant: &'a TenantId,
     configured: &'a ConfiguredEnvironments,
-    repositories: &'a Repositories,
+    pub(crate) repositories: &'a Repositories,
     /// The rows that the backlog changes; `None` removes one.
     pending_rows: BTreeMap<Key, Option<Row>>,
     /// The events that the backlog would have now, by the numbers that they would get.

@@ -62,8 +62,7 @@ pub(super) async fn get_comparison(
 ) -> Result<Response, ApiError> {
     let reading = begin(&app, &head).await?;
     let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
-    let search =
-        Search { state: &state, environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
+    let search = Search { environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
     let (comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
     // An environment may have moved on since the first page.
@@ -100,7 +99,6 @@ pub(super) async fn get_comparison(
 
 /// Looks for the one repository that has both sides.
 struct Search<'a> {
-    state: &'a WhereState,
     environments: Environments<'a>,
     asked: &'a Compared,
 }
@@ -139,8 +137,7 @@ impl Search<'_> {
         for repository in candidates {
             let comparer =
                 Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
-            let sides =
-                Sides { comparer: &comparer, repositories: &self.state.repositories, environments: &self.environments };
+            let sides = Sides { comparer: &comparer, environments: &self.environments };
             let Some(from) = sides.find(&self.asked.from).await? else {
                 cause.get_or_insert(why_unknown(&sides, &self.asked.from)?);
                 continue;

@@ -96,7 +96,7 @@ impl Built<'_, '_> {
 impl<'a, 'b> DeploymentSteps<'a, 'b> {
     /// `None` if the build is not known to be of the change's repository.
     fn built_from(&self, source: &Source) -> Option<Built<'a, 'b>> {
-        let repositories = self.lookup.repositories;
+        let repositories = self.lookup.environments.repositories;
         let is_named = |located: &&LocatedChange<'_>| source.names(repositories, located.repository);
         let known = self.locations.iter().find_map(|located| {
             let commit = source.commit_in(repositories, located.repository, &located.history)?;

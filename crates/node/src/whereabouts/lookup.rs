@@ -20,7 +20,6 @@ use crate::environments::view::Environments;
 use crate::http::error::ApiError;
 use crate::packages::package_index::PackageIndex;
 use crate::projections::artifact_index::ArtifactIndex;
-use crate::repositories::all::Repositories;
 use crate::repositories::followed::{Followed, View, WAIT_MAX};
 
 /// How long a request waits for the index of artifacts, which is rebuilt after each start.
@@ -40,7 +39,6 @@ pub(crate) struct Lookup<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) consensus: &'a Consensus,
     pub(crate) projections: &'a Projections,
-    pub(crate) repositories: &'a Repositories,
     pub(crate) indexes: &'a Indexes,
     pub(crate) environments: Environments<'a>,
     /// Until when the request may wait for git.
@@ -54,21 +52,11 @@ impl<'a> Lookup<'a> {
         tenant: &'a TenantId,
         consensus: &'a Consensus,
         projections: &'a Projections,
-        repositories: &'a Repositories,
         indexes: &'a Indexes,
         environments: Environments<'a>,
     ) -> Self {
         let deadline = Instant::now() + WAIT_MAX;
-        Self {
-            tenant,
-            consensus,
-            projections,
-            repositories,
-            indexes,
-            environments,
-            deadline,
-            lacking: Mutex::default(),
-        }
+        Self { tenant, consensus, projections, indexes, environments, deadline, lacking: Mutex::default() }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -76,11 +64,11 @@ impl<'a> Lookup<'a> {
     }
 
     pub(super) fn followed(&self) -> &'a [Arc<Followed>] {
-        self.repositories.of(self.tenant)
+        self.environments.repositories.of(self.tenant)
     }
 
     pub(super) fn named(&self, name: &RepositoryName) -> Option<&'a Arc<Followed>> {
-        self.repositories.named(self.tenant, name)
+        self.environments.repositories.named(self.tenant, name)
     }
 
     /// The repositories that may have a commit.

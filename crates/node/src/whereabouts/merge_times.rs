@@ -12,6 +12,7 @@ use plimsoll_store::ledger::{Ledger, LedgerError};
 use tokio::time::Instant;
 
 use super::comparison::Comparer;
+use super::sides::Sides;
 
 /// How long an entry stays after its last use. Prometheus scrapes more often.
 const CACHED_FOR: Duration = Duration::from_secs(600);
@@ -30,18 +31,13 @@ type Entries = BTreeMap<(TenantId, [CommitId; 2]), (Arrivals, Instant)>;
 pub(crate) struct MergeTimes(Mutex<Entries>);
 
 impl MergeTimes {
-    pub(super) async fn between(
-        &self,
-        ledger: &Ledger,
-        comparer: &Comparer,
-        from: Vertex,
-        to: Vertex,
-    ) -> Result<Arrivals, LedgerError> {
+    pub(super) async fn between(&self, sides: &Sides<'_>, from: Vertex, to: Vertex) -> Result<Arrivals, LedgerError> {
+        let comparer = sides.comparer;
         let key = (comparer.repository.settings.tenant.clone(), [from, to].map(|commit| comparer.history.id(commit)));
         let cached = self.0.lock().get(&key).copied();
         let arrivals = match cached {
             Some((arrivals, _)) => arrivals,
-            None => compare(ledger, comparer, from, to).await?,
+            None => compare(sides.environments.ledger, comparer, from, to).await?,
         };
         self.0.lock().insert(key, (arrivals, Instant::now()));
         Ok(arrivals)

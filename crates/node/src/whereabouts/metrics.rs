@@ -10,7 +10,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::environments::Environment;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_store::ledger::LedgerError;
 use tokio::time::Instant;
 
 use super::comparison::Comparer;
@@ -61,7 +61,7 @@ async fn measure(
     let mut measured = Vec::new();
     for repository in state.repositories.of(tenant) {
         let comparer = Comparer { repository: Arc::clone(repository), history: repository.history() };
-        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, environments: &environments };
         // Two repositories can share a commit, and a series must appear once.
         let own: Vec<Environment> = unmeasured.extract_if(.., |one| sides.of_environment(one).is_some()).collect();
         let all: Vec<Side> = own.iter().filter_map(|one| sides.of_environment(one)).collect();
@@ -70,8 +70,8 @@ async fn measure(
                 return Ok(measured);
             }
             let labels = format!("tenant=\"{tenant}\",environment=\"{}\"", escaped(&side.name));
-            let lead_time = lead_time(state, ledger.ledger(), &sides, environment).await?;
-            let waiting = waiting(state, now, ledger.ledger(), &sides, side, &all).await?;
+            let lead_time = lead_time(state, &sides, environment).await?;
+            let waiting = waiting(state, now, &sides, side, &all).await?;
             measured.push((labels, Measured { lead_time, waiting }));
         }
     }
@@ -80,13 +80,12 @@ async fn measure(
 
 async fn lead_time(
     state: &WhereState,
-    ledger: &Ledger,
     sides: &Sides<'_>,
     environment: &Environment,
 ) -> Result<Option<Duration>, LedgerError> {
     let latest: Vec<_> = sides.deployed_commits(environment).take(2).collect::<Result<_, _>>()?;
     let [current, previous] = &latest[..] else { return Ok(None) };
-    Ok(match state.merge_times.between(ledger, sides.comparer, previous.commit, current.commit).await? {
+    Ok(match state.merge_times.between(sides, previous.commit, current.commit).await? {
         Arrivals::Merged { median, .. } => Some(current.at.since(median)),
         Arrivals::None | Arrivals::TooFarApart => None,
     })
@@ -95,13 +94,12 @@ async fn lead_time(
 async fn waiting(
     state: &WhereState,
     now: UnixNanos,
-    ledger: &Ledger,
     sides: &Sides<'_>,
     side: &Side,
     all: &[Side],
 ) -> Result<Option<Duration>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
-    Ok(match state.merge_times.between(ledger, sides.comparer, side.commit, upstream.commit).await? {
+    Ok(match state.merge_times.between(sides, side.commit, upstream.commit).await? {
         Arrivals::Merged { oldest, .. } => Some(now.since(oldest)),
         Arrivals::None => Some(Duration::ZERO),
         Arrivals::TooFarApart => None,

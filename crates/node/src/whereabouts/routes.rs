@@ -63,7 +63,7 @@ async fn get_where(app: App, State(state): State<Arc<WhereState>>, head: Parts) 
     })?;
     let (tenant, consensus) = (&reading.tenant, &reading.ledger);
     let environments = state.environments.of(consensus, tenant)?;
-    let lookup = Lookup::new(tenant, consensus, &app.projections, &state.repositories, &state.indexes, environments);
+    let lookup = Lookup::new(tenant, consensus, &app.projections, &state.indexes, environments);
     let Some(mut found) = answer(&lookup, text).await? else {
         return Err(reading.aged(not_found::explain(&lookup, text).await?));
     };

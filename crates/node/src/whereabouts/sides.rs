@@ -14,7 +14,6 @@ use plimsoll_wire::http::v1::{ComparisonSide, SideKind};
 
 use super::comparison::Comparer;
 use crate::environments::view::Environments;
-use crate::repositories::all::Repositories;
 
 /// The kinds of sides, in the order in which a name is tried.
 const KINDS: [SideKind; 5] =
@@ -40,7 +39,6 @@ pub(crate) struct DeployedCommit {
 /// The sides within one repository.
 pub(crate) struct Sides<'a> {
     pub(crate) comparer: &'a Comparer,
-    pub(crate) repositories: &'a Repositories,
     pub(crate) environments: &'a Environments<'a>,
 }
 
@@ -128,7 +126,7 @@ impl Sides<'_> {
     ) -> impl Iterator<Item = Result<DeployedCommit, LedgerError>> {
         let Environment { name, created_by, current, .. } = environment;
         let known = move |Deployment { sequence, subject, deployed_at: at, .. }| {
-            let commit = self.comparer.commit_of(self.repositories, &subject)?;
+            let commit = self.comparer.commit_of(self.environments.repositories, &subject)?;
             (sequence >= *created_by).then_some(DeployedCommit { sequence, at, commit })
         };
         let all = iter::once(Ok(current.clone())).chain(self.environments.history(name, Some(current.place())));
@@ -136,7 +134,7 @@ impl Sides<'_> {
     }
 
     pub(super) fn of_environment(&self, environment: &Environment) -> Option<Side> {
-        let commit = self.comparer.commit_of(self.repositories, &environment.current.subject)?;
+        let commit = self.comparer.commit_of(self.environments.repositories, &environment.current.subject)?;
         Some(Side { kind: SideKind::Environment, name: environment.name.to_string(), commit })
     }
 
@@ -161,7 +159,10 @@ impl Sides<'_> {
     fn without_repository(&self, name: &str) -> String {
         let Comparer { repository: own, history } = self.comparer;
         let is_own = |named: &TagRef| {
-            self.repositories.named(&own.settings.tenant, &named.repository).is_some_and(|one| Arc::ptr_eq(one, own))
+            self.environments
+                .repositories
+                .named(&own.settings.tenant, &named.repository)
+                .is_some_and(|one| Arc::ptr_eq(one, own))
         };
         let named = TagRef::parse(name).filter(|named| is_own(named) && history.tagged(name).is_none());
         named.map_or_else(|| name.to_owned(), |named| named.tag)

@@ -55,7 +55,7 @@ pub(crate) async fn list_rollout_changes(
         let Some(trunk) = Trunk::of(repository, &view) else { continue };
         let history = &view.history;
         let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
-        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, environments: &environments };
         let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
         let mut latest = comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await?;
         latest.retain(|change| matches(history.summary(change.commit)));

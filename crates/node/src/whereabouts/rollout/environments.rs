@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::history::Direction;
 use plimsoll_domain::ledger::environments::Environment;
-use plimsoll_store::ledger::{Ledger, LedgerError};
+use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
 use tokio::time::Instant;
 
@@ -64,7 +64,7 @@ pub(crate) async fn list_rollout_environments(
     for repository in chosen.iter().chain(others) {
         let comparer =
             Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
-        let sides = Sides { comparer: &comparer, repositories: &state.repositories, environments: &environments };
+        let sides = Sides { comparer: &comparer, environments: &environments };
         let (own, linked): (Vec<_>, Vec<_>) =
             all.iter().filter_map(|one| Some((one, sides.of_environment(one)?))).unzip();
         let repository_name = repository.name.as_ref().map(ToString::to_string);
@@ -78,7 +78,7 @@ pub(crate) async fn list_rollout_environments(
                 list.items.push(RolloutEnvironment {
                     repository: repository_name.clone(),
                     runs: Some(side.to_json(&comparer)),
-                    gap: gap(reading.ledger.ledger(), &sides, side, &linked).await?,
+                    gap: gap(&sides, side, &linked).await?,
                     ..unlinked(environment)
                 });
             }
@@ -91,9 +91,11 @@ pub(crate) async fn list_rollout_environments(
     Ok(reading.answer(&list))
 }
 
-async fn gap(ledger: &Ledger, sides: &Sides<'_>, side: &Side, all: &[Side]) -> Result<Option<RolloutGap>, LedgerError> {
+async fn gap(sides: &Sides<'_>, side: &Side, all: &[Side]) -> Result<Option<RolloutGap>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
-    let Ok(differences) = sides.comparer.between(ledger, side.commit, upstream.commit).await? else { return Ok(None) };
+    let Ok(differences) = sides.comparer.between(sides.environments.ledger, side.commit, upstream.commit).await? else {
+        return Ok(None);
+    };
     let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count() as u64;
     Ok(Some(RolloutGap { to: upstream.to_json(sides.comparer), arrives, leaves: differences.len() as u64 - arrives }))
 }
