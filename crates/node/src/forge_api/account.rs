@@ -2,7 +2,7 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -53,7 +53,7 @@ pub(super) struct Line {
 
 /// The session that each account of a node has used last. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions(Arc<std::sync::Mutex<Vec<AccountSession>>>);
+pub(crate) struct Sessions(Arc<parking_lot::Mutex<Vec<AccountSession>>>);
 
 type AccountSession = (Account, Arc<Session>);
 
@@ -61,7 +61,7 @@ impl Sessions {
     /// Accounts with the same secret get the same session, wherever they read it from. A rotated token gets a new session.
     pub(super) fn of(&self, account: &Account) -> io::Result<Arc<Session>> {
         let token = account.token.read()?;
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let known = all.iter().find(|(other, session)| other.api == account.api && session.token == token);
         let session =
             known.map_or_else(|| Arc::new(Session { token, ..Session::default() }), |(_, known)| Arc::clone(known));

@@ -159,7 +159,7 @@ impl<'a> Recorder<'a> {
         let Some(repository) = followed.name.as_ref().filter(|_| counts) else { return Ok(()) };
         check_id(id.number)?;
         let command = environments::Command::Deploy {
-            name: EnvironmentPrefix(Some(repository)).full_name(&environment).ok_or(RecordError::Name)?,
+            name: EnvironmentPrefix(Some(repository)).full_name(environment).ok_or(RecordError::Name)?,
             target: Target::Commit(Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?),
             url: url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok()),
             expected: Expected::Unsaid,

@@ -6,6 +6,7 @@ use super::PackageOptions;
 use crate::settings::rules::number;
 use crate::settings::{Has, MIB, Setting};
 
+#[expect(clippy::too_many_lines, reason = "it is a table")]
 pub(crate) const fn rows<Config: Has<PackageOptions>>() -> &'static [Setting<Config>] {
     &[
         Setting {

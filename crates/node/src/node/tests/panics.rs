@@ -162,7 +162,7 @@ async fn no_post_and_no_cursor_fails_while_each_background_task_panics_at_all_no
     for member in &members {
         member
             .until("GET /validation/queues/web/commits?limit=1", "", |answer| {
-                answer.contains("Go on") && answer.contains("green")
+                answer.contains("Go on") && answer.contains(r#""degree":0.0"#)
             })
             .await;
         member.until("GET /repositories", "", |answer| answer.contains(r#""commits":2"#)).await;
