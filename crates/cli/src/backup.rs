@@ -26,10 +26,10 @@ use clap::Args;
 use plimsoll_node::EngineKind;
 
 use self::storage::Location;
-use crate::commands::block_on;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::Printer;
+use crate::runtime::block_on;
 
 /// What `backup` takes.
 #[derive(Debug, Args)]

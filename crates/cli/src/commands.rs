@@ -5,7 +5,6 @@ use std::num::NonZeroU32;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap_complete::Shell;
 use plimsoll_client::{Client, ConfigError, RetryPolicy};
 use serde_json::json;
@@ -16,6 +15,7 @@ use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
 use crate::projections::{explain, export, import, mirror, post, read, track, undelete, watch};
+use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
 use crate::{
     backup, bench, comparison, dev, directives, environments, migrate, packages, repositories, serve, whereabouts,
@@ -53,12 +53,6 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
             ask(&client, command, global, printer).await
         }),
     }
-}
-
-/// Runs a command on a runtime with one thread.
-pub(crate) fn block_on<Value>(command: impl Future<Output = Result<Value, Failure>>) -> Result<Value, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.context("cannot start the runtime")?.block_on(command)
 }
 
 fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, ConfigError> {

@@ -27,6 +27,7 @@ mod packages;
 mod printer;
 mod projections;
 mod repositories;
+mod runtime;
 mod serve;
 mod validation;
 mod whereabouts;

@@ -19,6 +19,7 @@ pub(crate) mod gitlab;
 mod listing;
 pub(crate) mod options;
 pub(crate) mod poller;
+mod polling;
 mod recorder;
 mod report;
 pub(crate) mod settings;

@@ -8,10 +8,10 @@ use plimsoll_node::EngineKind;
 use plimsoll_node::export::{ExportError, Exported, export as export_directory};
 use serde_json::json;
 
-use crate::commands::block_on;
 use crate::failure::Failure;
 use crate::own_files;
 use crate::printer::{Lines, Printer};
+use crate::runtime::block_on;
 
 /// What `export` takes.
 #[derive(Debug, Args)]

@@ -9,11 +9,11 @@ use futures_util::future::try_join_all;
 use plimsoll_domain::ledger::validation::{Colour, CommitId, Label, LinePosition, Queue};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::ledger::LedgerError;
-use thiserror::Error;
 
 use super::github::GithubOptions;
 use super::github::repository_poll::RepositoryPoll;
 use super::listing::Listing;
+use super::polling::{RECENT_PAST, TopicError, before};
 use super::recorder::{RecordError, Recorder};
 use super::report::Check;
 use super::{gitea, github, gitlab};
@@ -22,9 +22,6 @@ use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::repositories::followed::Followed;
 use crate::validation::queue_handle::{LocalState, QueueHandle};
-
-/// How far back the first poll reads.
-pub(super) const RECENT_PAST: Duration = Duration::from_secs(30 * 86_400);
 
 /// How far a poll reads into the time before the previous one: lists lag, and clocks differ.
 const OVERLAP: Duration = Duration::from_secs(600);
@@ -65,15 +62,6 @@ pub(super) enum Topic {
         followed: Arc<Followed>,
         polled_at: Option<UnixNanos>,
     },
-}
-
-/// Why a poll has failed. The next poll asks for the same data again.
-#[derive(Debug, Error)]
-pub(super) enum TopicError {
-    #[error(transparent)]
-    Forge(#[from] PollError),
-    #[error(transparent)]
-    Record(#[from] RecordError),
 }
 
 impl Topic {
@@ -144,10 +132,6 @@ impl fmt::Display for Topic {
             Self::Deployments { .. } => formatter.write_str("deployments"),
         }
     }
-}
-
-pub(super) fn before(time: UnixNanos, duration: Duration) -> UnixNanos {
-    UnixNanos::new(time.get().saturating_sub(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
 }
 
 async fn pull_requests(listing: &mut Listing, recorder: &Recorder<'_>, since: UnixNanos) -> Result<(), TopicError> {

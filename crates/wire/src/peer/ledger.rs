@@ -6,6 +6,7 @@
 
 mod backlog;
 mod command;
+mod command_list;
 mod decided;
 mod messages;
 

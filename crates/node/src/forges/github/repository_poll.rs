@@ -15,8 +15,8 @@ use super::pulls::{CHANGES, Listed};
 use super::repository::{Repository, by_repository};
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
+use crate::forges::polling::{RECENT_PAST, TopicError, before};
 use crate::forges::recorder::{RecordError, Recorder};
-use crate::forges::topic::{RECENT_PAST, TopicError, before};
 
 /// The most pages of one poll: 10,000 changes.
 const PAGES_MAX: usize = 100;

@@ -26,23 +26,6 @@ use crate::record::ledger::form::{Form, Recorded};
 
 type TextV6<'a> = Cow<'a, str>;
 
-/// The format of a list of commands, for `#[serde(with)]`. It borrows their texts, which may be long.
-pub(super) mod list {
-    use serde::de::Error as _;
-    use serde::{Deserialize as _, Deserializer, Serializer};
-
-    use super::{Command, CommandV6};
-
-    pub(crate) fn serialize<S: Serializer>(commands: &[Command], serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(commands.iter().map(CommandV6::from))
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Command>, D::Error> {
-        let commands = Vec::<CommandV6<'_>>::deserialize(deserializer)?;
-        commands.into_iter().map(|command| command.try_into().map_err(D::Error::custom)).collect()
-    }
-}
-
 #[derive(Serialize, Deserialize)]
 pub(super) struct CommandV6<'a> {
     #[serde(with = "compact")]

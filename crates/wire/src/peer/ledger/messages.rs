@@ -8,7 +8,7 @@ use plimsoll_domain::ledger::validation::{self, Action, Mark};
 use plimsoll_domain::ledger::{Command, CommandBody, Digest, Sequence, directives, environments};
 use serde::{Deserialize, Serialize};
 
-use super::command;
+use super::command_list;
 use super::decided::Decided;
 use crate::compact::{self, Compact};
 use crate::peer::{
@@ -94,7 +94,7 @@ pub enum Question {
     Commands {
         #[serde(with = "compact")]
         ledger: LedgerId,
-        #[serde(with = "command::list")]
+        #[serde(with = "command_list")]
         commands: Vec<Command>,
     },
     /// Up to where must a read have applied the log, to see all that was answered before now? For the leader.

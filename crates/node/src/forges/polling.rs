@@ -1,0 +1,25 @@
+//! What the polls of all topics share.
+
+use std::time::Duration;
+
+use plimsoll_domain::timestamp::UnixNanos;
+use thiserror::Error;
+
+use super::recorder::RecordError;
+use crate::forge_api::poll_error::PollError;
+
+/// How far back the first poll reads.
+pub(super) const RECENT_PAST: Duration = Duration::from_secs(30 * 86_400);
+
+/// Why a poll has failed. The next poll asks for the same data again.
+#[derive(Debug, Error)]
+pub(super) enum TopicError {
+    #[error(transparent)]
+    Forge(#[from] PollError),
+    #[error(transparent)]
+    Record(#[from] RecordError),
+}
+
+pub(super) fn before(time: UnixNanos, duration: Duration) -> UnixNanos {
+    UnixNanos::new(time.get().saturating_sub(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
+}
