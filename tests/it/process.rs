@@ -138,7 +138,7 @@ fn a_restored_ledger_cannot_be_left_closed() {
     let folder = tempfile::tempdir().unwrap();
     let partial = ["--only", "projections", "--restored"];
     assert!(Start::on(folder.path()).arguments(&partial).start().unwrap().stop().success());
-    assert!(Start::on(folder.path()).start().unwrap().stop().success());
+    assert!(Start::on(folder.path()).variable("PLIMSOLL_ONLY", "").start().unwrap().stop().success());
     let mut command = serve(folder.path(), "127.0.0.1:0");
     command.args(partial);
     let refused = finish(command, "");

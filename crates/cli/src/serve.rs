@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
+use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use plimsoll_node::config::{self, Config, SETTING_GROUPS, SETTINGS, Setting, Sources};
@@ -88,13 +89,14 @@ impl Args for ServeArguments {
         let only = Arg::new(ONLY)
             .long(ONLY)
             .value_name("PART")
-            .value_parser([PROJECTIONS])
+            // An empty variable counts as not set, as for the settings.
+            .value_parser([PossibleValue::new(PROJECTIONS), PossibleValue::new("").hide(true)])
             .env(ONLY_VARIABLE)
             .help("Run only the projection store, without the ledger and the repositories.")
             .long_help(
                 "Run only the projection store, with membership, probes and metrics. The ledger, the files of packages and the \
                  repositories stay closed and untouched, and their routes answer 503. The node keeps its seat in the ledger, and catches \
-                 up when it is started without this flag.",
+                 up when it is started without this flag. It is no key of the configuration file.",
             );
         SETTING_GROUPS.iter().fold(command.args([file, tokens_file, restored, only]), |command, group| {
             let settings = group.settings.iter().filter(|setting| setting.has_flag);
@@ -136,7 +138,7 @@ impl FromArgMatches for ServeArguments {
             tokens_file,
             flags: flags.collect(),
             is_restored,
-            runs_only_projections: matches.contains_id(ONLY),
+            runs_only_projections: matches.get_one::<String>(ONLY).is_some_and(|part| part == PROJECTIONS),
         })
     }
 
@@ -328,7 +330,9 @@ async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetr
     let options = NodeOptions { legacy: members_file::read(&config.data_dir)?, ..config.node_options() };
     let engine = platform.directory.as_ref().map_or("none", |directory| directory.kind().name());
     let node = if runs_only_projections {
-        tracing::info!("running only the projection store: the ledger, the packages and the repositories stay closed");
+        tracing::info!(
+            "running only the projection store: the ledger, the packages, the repositories and gRPC stay closed"
+        );
         Node::start_only_projections(options, platform, is_restored).await?
     } else {
         Node::start_with(options, platform, ValidationSetup::real(config).await?).await?

@@ -112,7 +112,7 @@ pub(crate) async fn run(client: &Client, command: &LedgerCommand, printer: &mut 
                     iter::once(ledger_line(ledger)).chain(voters).chain([digest, node]).chain(other).collect()
                 }
                 None => Lines::from(format!(
-                    "the node {} does not take part in the ledger; its log has the reason",
+                    "the node {} runs without the ledger: it has --only projections, or its log says why",
                     status.node_id
                 )),
             })

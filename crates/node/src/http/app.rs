@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use super::access::{Access, Caller, Scope};
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
-use super::error::{ApiError, OPERATOR_RETRY, STORE_RETRY};
+use super::error::{ApiError, STORE_RETRY};
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::turns::AllTurns;
@@ -94,14 +94,13 @@ impl App {
 
     /// Refuses a request for products beside the projection store, unless all of them run.
     pub(crate) fn require(&self, products: &[Product]) -> Result<(), ApiError> {
-        if self.runs_only_projections {
-            let detail = "this node was started with `--only projections`: ask a node that was started without it";
-            return Err(ApiError::new(Kind::ProductUnavailable, detail).retry_after(OPERATOR_RETRY));
-        }
-        match self.health.trouble(|product| products.contains(&product)) {
-            Some(trouble) => Err(ApiError::new(Kind::ProductUnavailable, trouble).retry_after(STORE_RETRY)),
-            None => Ok(()),
-        }
+        let trouble = if self.runs_only_projections {
+            Some("this node was started with `--only projections`: ask a node that was started without it".to_owned())
+        } else {
+            self.health.trouble(|product| products.contains(&product))
+        };
+        // A retry is worth it soon in both cases: a load balancer may give it to another node.
+        trouble.map_or(Ok(()), |detail| Err(ApiError::new(Kind::ProductUnavailable, detail).retry_after(STORE_RETRY)))
     }
 
     /// Whether balancers are being told that the node stops.
