@@ -2,8 +2,6 @@
 
 use std::borrow::Cow;
 
-use percent_encoding::percent_decode_str;
-
 /// What a `+` stands for: HTML forms write a space so, paths do not.
 #[derive(Clone, Copy)]
 pub(super) enum Plus {
@@ -16,17 +14,24 @@ pub(crate) fn segment_text(segment: &str) -> Option<Cow<'_, str>> {
     decode(segment, Plus::IsItself).ok()
 }
 
-/// The error is the rule that the text breaks.
+/// The error is the rule that the text breaks. Most reads of a cursor come here, so it checks and decodes in one pass.
 pub(super) fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, &'static str> {
-    let has_plus = matches!(plus, Plus::IsSpace) && text.contains('+');
-    if !has_plus && !text.contains('%') {
+    let is_special = |byte: u8| byte == b'%' || (byte == b'+' && matches!(plus, Plus::IsSpace));
+    if !text.bytes().any(is_special) {
         return Ok(Cow::Borrowed(text));
     }
-    let has_digits = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
-    if !text.split('%').skip(1).all(has_digits) {
-        return Err("is not percent-encoded: a '%' needs two hex digits after it");
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.bytes();
+    while let Some(byte) = rest.next() {
+        bytes.push(match byte {
+            b'%' => {
+                let mut digit = || u8::try_from(char::from(rest.next()?).to_digit(16)?).ok();
+                let rule = "is not percent-encoded: a '%' needs two hex digits after it";
+                digit().zip(digit()).map(|(high, low)| high << 4 | low).ok_or(rule)?
+            }
+            b'+' if is_special(byte) => b' ',
+            other => other,
+        });
     }
-    let text = if has_plus { &text.replace('+', " ") } else { text };
-    let decoded = String::from_utf8(percent_decode_str(text).collect());
-    decoded.map(Cow::Owned).map_err(|_| "is not UTF-8 when it is percent-decoded")
+    String::from_utf8(bytes).map(Cow::Owned).map_err(|_| "is not UTF-8 when it is percent-decoded")
 }
