@@ -1,4 +1,4 @@
-//! Starts a node: opens the two planes, builds the kernel over them, and then starts the [products](crate::products) and the servers.
+//! Starts a node: opens the two planes, builds the kernel over them, and then starts the products and the servers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

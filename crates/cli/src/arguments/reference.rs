@@ -115,7 +115,8 @@ fn row(arg: &Arg) -> String {
     let mut meaning = escaped(&sentence(&help.split_whitespace().collect::<Vec<_>>().join(" ")));
     if arg.get_action().takes_values() {
         let values = arg.get_possible_values();
-        let values: Vec<String> = values.iter().map(|value| format!("`{}`", value.get_name())).collect();
+        let values: Vec<String> =
+            values.iter().filter(|value| !value.is_hide_set()).map(|value| format!("`{}`", value.get_name())).collect();
         if !values.is_empty() {
             write!(meaning, " Values: {}.", values.join(", ")).unwrap();
         }
