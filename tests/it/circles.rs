@@ -112,7 +112,7 @@ fn module_imports(files: &BTreeMap<Module, String>) -> BTreeMap<String, BTreeSet
     modules
 }
 
-/// The paths that each file uses. A file that only re-exports a name for outside programs does not use it, but whoever imports the name does.
+/// The paths that each file uses. A re-export does not count. An import of a re-exported name counts as a use of its origin.
 fn imports(files: &BTreeMap<Module, String>) -> impl Iterator<Item = (&Module, Vec<Module>)> {
     let is_reexport = |line: &&str| line.starts_with("pub use crate::") && line.ends_with(';');
     let mut origins = BTreeMap::new();

@@ -17,7 +17,7 @@ impl BackOff {
         Self { first, longest, failures: 0 }
     }
 
-    /// The pause after so many failures in a row, for callers that count them elsewhere. No failure needs no pause.
+    /// The pause after `failures` in a row, for callers that keep their own count. It is zero for zero failures.
     #[must_use]
     pub fn after(&self, failures: u32) -> Duration {
         let Some(doublings) = failures.checked_sub(1) else { return Duration::ZERO };

@@ -36,7 +36,7 @@ impl Platform {
         Ok(platform)
     }
 
-    /// The part of that which the projection store needs. The ledger and the files of packages stay closed.
+    /// Like [`Platform::real`], but opens only what the projection store needs. The ledger and the files of packages stay closed.
     pub async fn real_for_projections(config: &Config) -> Result<Self, StartError> {
         let options = EngineOptions { cache_bytes: config.engine_cache_bytes() };
         restore_marks::refuse_unfinished(&config.data_dir)?;

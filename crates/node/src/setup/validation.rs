@@ -23,7 +23,7 @@ pub struct ValidationSetup {
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     pub(crate) forge_secrets: WebhookSecrets,
-    /// The runners of the queues have them too.
+    /// The rate limits of tokens, shared with the runners of the queues.
     pub(crate) forge_sessions: Sessions,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,

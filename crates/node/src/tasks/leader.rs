@@ -12,7 +12,8 @@ use tokio::time::sleep;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Starts the task once in each term in which this node leads, after it has applied everything that earlier leaders committed.
+/// Starts the task when this node leads, and has applied everything that earlier leaders committed. A leader that loses its quorum for a
+/// moment drops the task, and starts it again within the same term.
 pub(crate) async fn while_leading<Task: Future<Output = ()>>(ledger: &Consensus, mut start: impl FnMut() -> Task) {
     loop {
         let term = ledger.term();

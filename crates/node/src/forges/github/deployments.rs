@@ -1,4 +1,4 @@
-//! GitHub's deployments. A deployment runs from its status `success`, whatever statuses follow.
+//! GitHub's deployments. A deployment counts as running from its status `success` on, regardless of later statuses.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
