@@ -28,17 +28,19 @@ impl FromStr for Location {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let lowercase = text.to_ascii_lowercase();
         let path = PathBuf::from(text);
+        // Looked up once: another backup may create the folder at any moment.
+        let is_folder = path.metadata().ok().map(|found| found.is_dir());
         match text.split_once("://") {
             Some((scheme, bucket)) if scheme.eq_ignore_ascii_case("s3") && !bucket.is_empty() => {
                 Ok(Self::Bucket(bucket.to_owned()))
             }
             Some(_) => Err("a bucket is written s3://BUCKET/FOLDER, with its server in AWS_ENDPOINT_URL"),
-            None if path.is_dir() => Ok(Self::Folder(path)),
+            None if is_folder == Some(true) => Ok(Self::Folder(path)),
             None if [".gz", ".tgz", ".zst", ".xz", ".zip"].iter().any(|ending| lowercase.ends_with(ending)) => {
                 Err("a backup in one file is not compressed, and its name ends in .tar")
             }
             None if lowercase.ends_with(".tar") => Ok(Self::Archive(path)),
-            None if text.is_empty() || text == "-" || path.exists() => {
+            None if text.is_empty() || text == "-" || is_folder == Some(false) => {
                 Err("must be a folder, or a file whose name ends in .tar")
             }
             None => Ok(Self::Folder(path)),
