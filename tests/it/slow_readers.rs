@@ -71,8 +71,12 @@ fn bounds_the_memory_of_responses(folder: &Path, arguments: &[&str]) {
     post(TOKEN, 0..199);
     post(OTHER_TOKEN, 0..1);
 
-    let mut readers: Vec<_> = (0..8).map(|_| get(TOKEN, "/projections/epic")).collect();
-    let statuses: Vec<_> = readers.iter_mut().map(Curl::status).collect();
+    // One after another: while a slow machine builds such responses on all its threads, a waiting TLS handshake would time out.
+    let start_reader = |_| {
+        let mut reader = get(TOKEN, "/projections/epic");
+        (reader.status(), reader)
+    };
+    let (statuses, readers): (Vec<_>, Vec<_>) = (0..8).map(start_reader).unzip();
     assert!(statuses.iter().all(|status| matches!(status, 200 | 503)), "{statuses:?}");
     assert!((48 << 20..=64 << 20).contains(&held()), "{}", held());
     assert_eq!(get(OTHER_TOKEN, "/projections/epic").status(), 200);
