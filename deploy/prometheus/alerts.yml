@@ -319,6 +319,15 @@ groups:
           summary: "A task of {{ $labels.product }} has panicked on {{ $labels.instance }}. Posts and cursors go on"
           section: docs/operate/troubleshooting.md#plimsollproductfails
 
+      - alert: PlimsollIssuerUnreachable
+        expr: plimsoll_issuer_failing == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot fetch the keys of {{ $labels.issuer }}, and would miss a rotation"
+          section: docs/operate/troubleshooting.md#plimsollissuerunreachable
+
       - alert: PlimsollLogLinesLost
         expr: increase(plimsoll_log_lines_lost_total[10m]) > 0
         for: 1m

@@ -165,12 +165,12 @@ impl Cluster {
         self.launch(program, number, tls, &[]);
     }
 
-    /// Starts a node with `--only projections`.
+    /// Starts a node with arguments that the others do not have.
     ///
     /// # Panics
     /// If it does not come up.
-    pub fn start_only_projections(&self, number: u8) {
-        self.launch(binary(), number, self.certificates(number), &["--only", "projections"]);
+    pub fn start_with_arguments(&self, number: u8, arguments: &[&str]) {
+        self.launch(binary(), number, self.certificates(number), arguments);
     }
 
     fn launch(&self, program: &Path, number: u8, tls: &Path, more: &[&str]) {

@@ -10,6 +10,7 @@ pub mod disk;
 pub mod distant_nodes;
 pub mod history;
 pub mod hosts;
+pub mod issuer;
 pub mod machine;
 pub mod node;
 mod slow_network;

@@ -1,11 +1,11 @@
 //! Data directories of other versions.
 //!
 //! `tests/golden/data-directory/format-1-redb` was written by the last version of format 1: the first 100
-//! transitions of the real trace, as tenant `acme`. `format-4-<engine>` was written by commit `f6abd54`: the same, an artifact
+//! transitions of the real trace, as tenant `acme`. `format-4-<engine>` was written by 0.1.1: the same, an artifact
 //! with more refs and more history than its head holds, and one that was retired; `answers.json` is what it answered. Each file
 //! stands without the zeroes it ends in; `lengths` tells how long it was, and names empty folders with a dash. `ledger-1-<engine>` is the
 //! first format of the ledger, as a node alone wrote it: directives of both lengths, one of them retired, and pull requests in each state.
-//! `queues-1-fjall` was written by `57c3043`: a queue with a skipped, a green, a flaky and a red commit.
+//! `queues-1-fjall` was written by 0.1.3: a queue with a skipped, a green, a flaky and a red commit.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -56,10 +56,10 @@ fn format_1_is_refused_with_the_way_out() {
     let data = tempfile::tempdir().unwrap();
     lay_out("format-1-redb", data.path());
     let said = Start::on(data.path()).start().expect_err("the format is too old");
-    assert!(said.contains("`plimsoll migrate` of release b26285b"), "{said}");
+    assert!(said.contains("`plimsoll migrate` of release 0.1.2"), "{said}");
 }
 
-/// `plimsoll migrate` of `b26285b` has brought `format-1-redb` to format 4, which leaves the old records in place. `answer.json` is from
+/// `plimsoll migrate` of 0.1.2 has brought `format-1-redb` to format 4, which leaves the old records in place. `answer.json` is from
 /// that release too.
 #[test]
 fn a_directory_migrated_by_a_release_is_intact_and_writable() {

@@ -362,7 +362,8 @@ fn golden_configuration_reference() {
          This one is for\na node in a cluster:\n\n```toml\n{example}```\n\n\
          Every setting also has an environment variable, and a flag of `plimsoll serve` unless it is a secret. A flag overrides the\n\
          variable, and the variable overrides the file. Unknown keys are an error. `PLIMSOLL_CONFIG` can name the file, too.\n\n\
-         A node on its own needs only one API token, for example `PLIMSOLL_TOKENS=default:<secret>`.\n"
+         A node on its own needs only one API token, for example `PLIMSOLL_TOKENS=default:<secret>`.\n\
+         [Short-lived tokens](../operate/short-lived-tokens.md#settings) has the keys of `[[issuers]]`.\n"
     );
     for group in SETTING_GROUPS {
         page.push_str(&format!("\n## {}\n", group.heading));

@@ -23,6 +23,7 @@ mod golden;
 mod grpc;
 mod history;
 mod hung_disk;
+mod issuers;
 mod layering;
 mod order;
 mod overview;

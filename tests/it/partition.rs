@@ -23,6 +23,7 @@ mod planes;
 mod processes;
 mod purging;
 mod pushes;
+mod regions;
 mod reports;
 mod sizes;
 mod strangers;

@@ -22,6 +22,7 @@ mod repositories;
 mod same_job;
 mod setting;
 mod table;
+mod tokens;
 mod validation;
 mod visible;
 mod whereabouts;
@@ -41,9 +42,10 @@ const ENGINES: [&str; 3] = ["fjall", "redb", "sled"];
 
 const ALL: &str = "all";
 
-const MEASURES: [Measure; 18] = [
+const MEASURES: [Measure; 19] = [
     ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
+    ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),

@@ -29,7 +29,7 @@ pub(crate) use groups::{command, parse};
 /// Commands talk to the node in --url or PLIMSOLL_URL, with the API token in PLIMSOLL_TOKEN. With several nodes of one cluster, the
 /// nearest one is used, and the next nearest if it fails.
 #[derive(Debug, Parser)]
-#[command(name = "plimsoll", version, arg_required_else_help = true, after_help = exit::TABLE, after_long_help = long_help())]
+#[command(name = "plimsoll", version = crate::version::text(), arg_required_else_help = true, after_help = exit::TABLE, after_long_help = long_help())]
 pub(crate) struct Arguments {
     /// The options of every command.
     #[command(flatten)]

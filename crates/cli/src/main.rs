@@ -30,6 +30,7 @@ mod repositories;
 mod runtime;
 mod serve;
 mod validation;
+mod version;
 mod whereabouts;
 
 use std::process::ExitCode;

@@ -29,8 +29,8 @@ use tracing_subscriber::EnvFilter;
 
 use self::telemetry::Telemetry;
 use crate::failure::Failure;
-use crate::own_files;
 use crate::printer::Printer;
+use crate::{own_files, version};
 
 /// The flag that names the file of settings, and the variable that does.
 const FILE: &str = "config";
@@ -329,13 +329,19 @@ async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetr
     }
     let options = NodeOptions { legacy: members_file::read(&config.data_dir)?, ..config.node_options() };
     let engine = platform.directory.as_ref().map_or("none", |directory| directory.kind().name());
+    let mut setup = if runs_only_projections {
+        ValidationSetup::real_for_projections(config)
+    } else {
+        ValidationSetup::real(config).await?
+    };
+    setup.commit = version::COMMIT;
     let node = if runs_only_projections {
         tracing::info!(
             "running only the projection store: the ledger, the packages, the repositories and gRPC stay closed"
         );
-        Node::start_only_projections(options, platform, is_restored).await?
+        Node::start_only_projections(options, platform, setup, is_restored).await?
     } else {
-        Node::start_with(options, platform, ValidationSetup::real(config).await?).await?
+        Node::start_with(options, platform, setup).await?
     };
     node.hand_out_program();
     if node.peer_address().is_some() {
@@ -348,6 +354,7 @@ async fn start(config: &Config, arguments: &ServeArguments, telemetry: &Telemetr
         format = node.format().number(),
         data_dir = %config.data_dir.display(),
         version = env!("CARGO_PKG_VERSION"),
+        commit = version::COMMIT,
         "serving"
     );
     if let Some(address) = node.grpc_addr() {

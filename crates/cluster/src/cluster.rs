@@ -26,14 +26,14 @@ use crate::members::leaving::{self, LeaveError};
 use crate::members::ledger_links::LedgerLinks;
 use crate::members::roster_sync::ROSTER_NOTE;
 use crate::net::security::{Network, Security};
-use crate::projection::acknowledging::{self, Awaiting};
+use crate::projection::acknowledging::{self, Ack, Awaiting};
 use crate::projection::read_repair::{self, Asked};
 use crate::projection::tokens_elsewhere::{self, TokenThere};
 use crate::projection::{earlier_releases, horizon};
 use crate::start;
 
 pub use crate::error::ClusterError;
-pub use crate::options::ClusterOptions;
+pub use crate::options::{Bootstrap, ClusterOptions};
 pub use crate::start::{ClusterTasks, Panicked};
 
 /// A running member of a cluster. Cheap to clone.
@@ -52,12 +52,13 @@ impl Cluster {
     /// Starts the tasks of the cluster. The peer port is served when this returns. `seed` must differ from start to start.
     pub async fn start(
         options: ClusterOptions,
+        bootstrap: Bootstrap,
         projections: Projections,
         network: Network,
         clock: NodeClock,
         seed: u64,
     ) -> Result<(Self, ClusterTasks), ClusterError> {
-        let (context, tasks) = start::start(options, projections, network, clock, seed).await?;
+        let (context, tasks) = start::start(options, bootstrap, projections, network, clock, seed).await?;
         Ok((Self { context }, tasks))
     }
 
@@ -150,19 +151,19 @@ impl Cluster {
         Awaiting::begin(&self.context)
     }
 
-    /// Waits until `members` disks, including this node's, have all that is durable here now. Returns how many have it in time.
-    pub async fn replicated(&self, members: u32, time_max: Duration) -> u32 {
-        acknowledging::replicated(&self.context, members, time_max).await
+    /// Waits until enough members or regions have all that is durable here now. Returns how many have it in time.
+    pub async fn replicated(&self, ack: Ack, time_max: Duration) -> u32 {
+        acknowledging::replicated(&self.context, ack, time_max).await
     }
 
-    /// Waits until `members` disks, including this node's, have each of these facts. Returns how many have each in time.
+    /// Waits until enough members or regions have each of these facts. Returns how many have each in time.
     pub async fn replicated_facts(
         &self,
         keys: &[FactKey],
-        members: u32,
+        ack: Ack,
         time_max: Duration,
     ) -> Result<Vec<u32>, ReadError> {
-        acknowledging::replicated_facts(&self.context, keys, members, time_max).await
+        acknowledging::replicated_facts(&self.context, keys, ack, time_max).await
     }
 
     /// Read repair: asks all members for some refs of an artifact, and returns once their answers are merged and durable.

@@ -32,6 +32,7 @@ mod peers;
 mod quorum_recovery;
 mod raft_network;
 mod read_index;
+mod rejoining;
 mod rpc_handlers;
 mod runtime;
 mod seat;

@@ -31,11 +31,12 @@ use crate::members::failure_detector::input::Input;
 use crate::members::roster::{Peer, Roster};
 use crate::net::link::{Greeting, Link, LinkError};
 use crate::net::security::Dialer;
-use crate::options::ClusterOptions;
+use crate::options::{Bootstrap, ClusterOptions};
 
 /// Built once by `start`. Each part that changes has its own lock, and says who changes it.
 pub(crate) struct Context {
     pub(crate) options: ClusterOptions,
+    pub(crate) bootstrap: Bootstrap,
     /// A random number that identifies this process.
     pub(crate) instance: u64,
     pub(crate) clock: NodeClock,

@@ -32,3 +32,12 @@ pub struct ClusterOptions {
     /// The roster of the node that this one replaces, if it had to rejoin with a new id.
     pub legacy: Vec<RosterEntry>,
 }
+
+/// Whether an empty node that finds no cluster at its seeds may begin one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Bootstrap {
+    #[default]
+    Allowed,
+    /// It waits until it has the data of a member that is ready.
+    Never,
+}

@@ -28,13 +28,14 @@ use crate::members::{clock_fence, reconnecting, roster_sync};
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
-use crate::options::ClusterOptions;
+use crate::options::{Bootstrap, ClusterOptions};
 use crate::projection::{anti_entropy, data_of_departed, joining, promises, unacknowledged_feed};
 use crate::server;
 
 /// Stores the new generation before any task talks to a peer.
 pub(crate) async fn start(
     options: ClusterOptions,
+    bootstrap: Bootstrap,
     projections: Projections,
     network: Network,
     clock: NodeClock,
@@ -59,6 +60,7 @@ pub(crate) async fn start(
     let context = Arc::new(Context {
         seeds: Seeds::new(options.seeds.clone()),
         options,
+        bootstrap,
         instance: seed,
         clock,
         clock_check: ClockCheck::default(),

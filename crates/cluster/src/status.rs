@@ -14,6 +14,8 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::members::roster::{Liveness, Peer};
 use crate::mutex::lock;
+use crate::projection::acknowledging::{self, Ack};
+use crate::projection::joining;
 
 pub use crate::counters::{Count, Counters};
 
@@ -140,6 +142,11 @@ impl Cluster {
         !self.context.lifecycle.is_ready() && self.context.lifecycle.awaits_contact()
     }
 
+    /// What this node waits for, while it is empty and must not begin a cluster. Until then it has nothing to serve.
+    pub fn awaited_cluster(&self) -> Option<String> {
+        joining::must_join(&self.context).then(|| joining::describe_wait(&self.context))
+    }
+
     /// Whether this node knows a member, or has heard from all its seeds. Otherwise there may be a whole cluster that it cannot
     /// reach.
     pub fn knows_members(&self) -> bool {
@@ -182,9 +189,14 @@ impl Cluster {
         self.context.seeds.refusal().is_some() && self.size() == 1
     }
 
-    /// Counts the members that follow this node's feed directly, and so acknowledge its writes, including this node.
-    pub fn acknowledging_members(&self) -> u32 {
-        self.context.roster.count_members(|peer| peer.outgoing_feeds > 0)
+    /// Counts the members or the regions that could acknowledge a write, including this node.
+    pub fn ack_capacity(&self, ack: Ack) -> u32 {
+        acknowledging::count(&self.context, ack, |_| true)
+    }
+
+    /// Counts those of them that follow this node's feed directly, and so acknowledge its writes unasked.
+    pub fn ack_followers(&self, ack: Ack) -> u32 {
+        acknowledging::count(&self.context, ack, |peer| peer.outgoing_feeds > 0)
     }
 
     /// For how long no member has acknowledged this node's feed. `None` if one does, or if the node is the only member.

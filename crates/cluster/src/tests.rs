@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::clock::NodeClock;
-use crate::cluster::{Cluster, ClusterOptions};
+use crate::cluster::{Bootstrap, Cluster, ClusterOptions};
 use crate::net::security::{Network, Security};
 use crate::net::transport::{Connecting, Connector, Listener, Stream};
 use crate::start::ClusterTasks;
@@ -93,6 +93,7 @@ pub(crate) struct Spec {
     pub(crate) seed: u64,
     pub(crate) region: &'static str,
     pub(crate) seeds: Vec<String>,
+    pub(crate) bootstrap: Bootstrap,
     pub(crate) cluster: &'static str,
     pub(crate) versions: Versions,
     pub(crate) ahead_ms: i64,
@@ -109,6 +110,7 @@ impl Spec {
             seed: number.into(),
             region,
             seeds,
+            bootstrap: Bootstrap::Allowed,
             cluster: "test",
             versions: SPOKEN,
             ahead_ms: 0,
@@ -174,7 +176,7 @@ impl Net {
             connector: Arc::new(self.clone()),
             security: Security::Plain,
         };
-        let started = Cluster::start(options, projections.clone(), network, clock, spec.seed);
+        let started = Cluster::start(options, spec.bootstrap, projections.clone(), network, clock, spec.seed);
         let (cluster, tasks) = started.await.unwrap();
         Member { cluster, projections, address, ahead_ms, tasks, writer }
     }
@@ -276,5 +278,6 @@ mod identities;
 mod meeting;
 mod order;
 mod purging;
+mod regions;
 mod separate_clusters;
 mod spreading;

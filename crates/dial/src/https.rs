@@ -2,10 +2,12 @@
 
 use std::fmt;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
+use rustls_native_certs::CertificateResult;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -31,8 +33,19 @@ impl Https {
     /// # Errors
     /// The reason, if there is no root certificate.
     pub fn of_the_system() -> Result<Self, String> {
+        Self::of_found(rustls_native_certs::load_native_certs())
+    }
+
+    /// Like [`Https::of_the_system`], but trusts only the authorities in a PEM file.
+    ///
+    /// # Errors
+    /// The reason, if the file has no certificate.
+    pub fn of_the_file(path: &Path) -> Result<Self, String> {
+        Self::of_found(rustls_native_certs::load_certs_from_paths(Some(path), None))
+    }
+
+    fn of_found(found: CertificateResult) -> Result<Self, String> {
         let mut roots = RootCertStore::empty();
-        let found = rustls_native_certs::load_native_certs();
         roots.add_parsable_certificates(found.certs);
         match found.errors.first() {
             _ if !roots.is_empty() => Ok(Self::believing(roots)),

@@ -33,9 +33,11 @@ pub use settings::{SETTING_GROUPS, SETTINGS, SettingGroup};
 use validation_options::ValidationOptions;
 
 use crate::forges::github::GithubOptions;
-use crate::http::access::{BearerToken, TOKENS_MAX, only_tenant};
+use crate::http::api_token::{BearerToken, TOKENS_MAX};
 pub use crate::http::cors::CorsOrigins;
+use crate::http::issuers::options::IssuerOptions;
 use crate::http::rate_limits::Rate;
+use crate::http::scopes::{Scopes, only_tenant};
 use crate::node_options::NodeOptions;
 use crate::packages::PackageOptions;
 
@@ -268,18 +270,24 @@ impl Config {
         let both = "anon_projections has no effect, because anon_read is set and opens all data of its tenant";
         let queues = self.validation.queues.iter().map(|queue| &queue.settings);
         let without_token =
-            queues.filter(|queue| self.tokens.iter().all(|token| *token.tenant() != queue.tenant)).map(|queue| {
+            queues.filter(|queue| self.grants().all(|(tenant, _)| *tenant != queue.tenant)).map(|queue| {
                 format!("the tenant {} of the validation queue {} has no API token", queue.tenant, queue.name)
             });
         let anonymous = self.tenant_of(&self.anon_read);
         let has_reader = |tenant: &TenantId| {
-            anonymous.as_ref() == Some(tenant) || self.tokens.iter().any(|token| token.tenant() == tenant)
+            anonymous.as_ref() == Some(tenant) || self.grants().any(|(granted, _)| granted == tenant)
         };
         let tenants = self.validation.repositories.iter().map(|entry| &entry.settings.tenant);
         let unread = (1..).zip(tenants).filter(|(_, tenant)| !has_reader(tenant));
         let unread =
             unread.map(|(place, tenant)| format!("the tenant {tenant} of repository {place} has no API token"));
-        unsafe_tokens.chain(has_both.then(|| both.to_owned())).chain(without_token).chain(unread).collect()
+        let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
+        unsafe_tokens
+            .chain(has_both.then(|| both.to_owned()))
+            .chain(without_token)
+            .chain(unread)
+            .chain(of_issuers)
+            .collect()
     }
 
     /// The engine's share of the cache: a sixth, for the scans and lists that nothing else caches.
@@ -350,11 +358,24 @@ impl Config {
         match read {
             AnonRead::Nothing => None,
             AnonRead::Tenant(tenant) => Some(tenant.clone()),
-            AnonRead::OnlyTenant => match only_tenant(&self.tokens) {
+            AnonRead::OnlyTenant => match self.only_tenant() {
                 Some(tenant) => Some(tenant.clone()),
                 None => Some(TenantId::parse(LONE_TENANT).expect("a tenant's name is of these letters")),
             },
         }
+    }
+
+    /// The tenant and the scopes of each API token, and of each rule of an issuer.
+    fn grants(&self) -> impl Iterator<Item = (&TenantId, Scopes)> {
+        let rules = self.validation.issuers.iter().flat_map(|issuer| &issuer.rules);
+        self.tokens
+            .iter()
+            .map(|token| (token.tenant(), token.scopes()))
+            .chain(rules.map(|rule| (&rule.tenant, rule.scopes)))
+    }
+
+    fn only_tenant(&self) -> Option<&TenantId> {
+        only_tenant(self.grants())
     }
 
     fn rate(&self) -> Option<Rate> {

@@ -25,7 +25,9 @@ pub use crate::error::StartError;
 use crate::http::access::Access;
 use crate::http::app::{App, Inner, RequestState};
 use crate::http::https;
+use crate::http::issuers::{self, Issuers};
 use crate::http::rate_limits::RateLimits;
+use crate::http::remote_server::Dialer;
 use crate::http::server::{self, Server};
 use crate::metrics::Metrics;
 pub use crate::node_options::NodeOptions;
@@ -69,15 +71,18 @@ impl Node {
 
     /// Starts a node that runs the projection store and nothing else. All other routes answer 503.
     ///
-    /// It uses no ledger and no files of the platform, so take [`Platform::real_for_projections`], which does not open them.
-    /// `is_restored` says that the store was put back from a snapshot.
+    /// It uses no ledger and no files of the platform, so take [`Platform::real_for_projections`], which does not open them, and
+    /// [`ValidationSetup::real_for_projections`]. `is_restored` says that the store was put back from a snapshot.
     pub async fn start_only_projections(
         options: NodeOptions,
         platform: Platform,
+        setup: ValidationSetup,
         is_restored: bool,
     ) -> Result<RunningNode, StartError> {
-        let platform = Platform { ledger: None, blobs: None, bucket: None, github: None, ..platform };
-        start(options, platform, ValidationSetup::default(), Mode { runs_only_projections: true, is_restored }).await
+        let platform = Platform { ledger: None, blobs: None, bucket: None, ..platform };
+        let ValidationSetup { issuers, bootstrap, commit, .. } = setup;
+        let setup = ValidationSetup { issuers, bootstrap, commit, ..ValidationSetup::default() };
+        start(options, platform, setup, Mode { runs_only_projections: true, is_restored }).await
     }
 }
 
@@ -103,7 +108,7 @@ async fn start(
 
     let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
     let identity = projections.identity();
-    let joining = join(&options, platform.peers.take(), &projections, &clock, local_addr, &random);
+    let joining = join(&options, &validation, platform.peers.take(), &projections, &clock, local_addr, &random);
     let (cluster, cluster_tasks) = joining.await?.unzip();
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
 
@@ -113,7 +118,7 @@ async fn start(
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
     let (stop, stopping) = watch::channel(false);
-    let access = Access::new(options.tokens.clone(), options.anonymous.clone());
+    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_wall_clock());
     let app = App::new(Inner {
         projections,
         region: options.region.clone(),
@@ -122,7 +127,7 @@ async fn start(
         ledger,
         lacks_peer_port,
         is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),
-        access: access.with_open_projections(options.anonymous_projections.clone()),
+        access: access(&options, issuers),
         rate_limits: RateLimits::new(options.rate),
         metrics: Metrics::new(ROUTES.measured()),
         health: Arc::clone(&supervisor.health),
@@ -168,6 +173,12 @@ async fn start(
     })
 }
 
+fn access(options: &NodeOptions, issuers: Issuers) -> Access {
+    Access::new(options.tokens.clone(), options.anonymous.clone())
+        .with_open_projections(options.anonymous_projections.clone())
+        .with_issuers(Arc::new(issuers))
+}
+
 /// Converts the released structs, which mix the settings of all products.
 fn product_settings(
     app: &App,
@@ -197,10 +208,11 @@ fn product_settings(
         forge_sessions: validation.forge_sessions,
         overview: OverviewSettings {
             github_tenants: options.github.tokens.iter().map(|(tenant, _)| tenant.to_string()).collect(),
+            version: with_commit(env!("CARGO_PKG_VERSION"), validation.commit),
             has_test_controls: options.has_test_controls,
             has_closed_ledger: app.runs_only_projections && has_ledger,
         },
-        connector: platform.github.take(),
+        connector: platform.github.take().filter(|_| !app.runs_only_projections),
     })
 }
 
@@ -221,11 +233,13 @@ fn open_store(
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
 }
 
-/// Starts the tasks that reload the certificate for clients, watch the disk, and follow the clock of a node alone.
+/// Starts the tasks that reload the certificate for clients, fetch the keys of issuers, watch the disk, and follow the clock of a node alone.
 fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platform) {
     if let Some(https) = &platform.https {
         supervisor.spawn("certificates", Arc::clone(https), https::watch);
     }
+    let dialer = platform.github.clone().map(Dialer::new);
+    issuers::fetching::start(app.access.issuers(), supervisor, &app.projections, dialer.as_ref());
     if matches!(platform.writing, Writing::Threads) {
         supervisor.spawn_essential(app.projections.clone().watch_disk());
     }
@@ -238,6 +252,7 @@ fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platfor
 /// Starts the node's part in its cluster, where it has one.
 async fn join(
     options: &NodeOptions,
+    setup: &ValidationSetup,
     network: Option<Network>,
     projections: &Projections,
     clock: &NodeClock,
@@ -247,10 +262,16 @@ async fn join(
     let (Some(mut told), Some(network)) = (options.cluster.clone(), network) else { return Ok(None) };
     told.legacy.clone_from(&options.legacy);
     (told.retention, told.drift_max) = (options.retention, options.drift_max);
+    told.software = with_commit(&told.software, setup.commit);
     if told.http.is_empty() {
         told.http = http_address(local_addr, told.advertise.as_deref());
     }
-    Ok(Some(Cluster::start(told, projections.clone(), network, clock.clone(), random.draw()).await?))
+    Ok(Some(Cluster::start(told, setup.bootstrap, projections.clone(), network, clock.clone(), random.draw()).await?))
+}
+
+/// A version with its commit as the build metadata of semantic versioning: `0.1.5+8ca6af44`.
+fn with_commit(version: &str, commit: Option<&str>) -> String {
+    commit.map_or_else(|| version.to_owned(), |commit| format!("{version}+{commit:.8}"))
 }
 
 /// Whether the data directory of a node that runs alone belongs to a cluster.

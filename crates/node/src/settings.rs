@@ -17,6 +17,9 @@ pub(crate) const TOKENS: &str = "tokens";
 /// The key of the seeds, which may be given one by one.
 pub(crate) const SEED: &str = "seed";
 
+/// The key of the setting that forbids a new cluster.
+pub(crate) const BOOTSTRAP: &str = "bootstrap";
+
 /// The key of the repositories in their short form, which may be given one by one.
 pub(crate) const REPOSITORY: &str = "repository";
 

@@ -35,7 +35,7 @@ pub enum FormatError {
     /// It was written before the first release. Nothing was changed.
     #[error(
         "the data directory has format {found}, and this version reads formats from {OLDEST} on: run `plimsoll migrate` of \
-         release b26285b on it, then start this version"
+         release 0.1.2 on it, then start this version"
     )]
     Older { found: u64 },
     /// Its format or its identity is missing. Nothing was changed.

@@ -12,6 +12,8 @@ use super::cluster;
 use super::ledger::{all_vote, ask, form, leader};
 use super::packages::files;
 
+const ONLY_PROJECTIONS: [&str; 2] = ["--only", "projections"];
+
 /// Every file below the folders of the ledger and of packages, with its bytes.
 fn closed_files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let (mut found, mut pending) = (BTreeMap::new(), vec![data.join("ledger"), data.join("blobs")]);
@@ -46,7 +48,7 @@ fn a_node_with_only_projections_keeps_its_seat_and_catches_up_when_it_runs_whole
     cluster.stop(partial);
     let before = closed_files(&cluster.data(partial));
     assert!(!before.is_empty());
-    cluster.start_only_projections(partial);
+    cluster.start_with_arguments(partial, &ONLY_PROJECTIONS);
     cluster.met();
 
     posts_reach_all(&cluster);
@@ -73,7 +75,7 @@ fn a_node_with_only_projections_keeps_its_seat_and_catches_up_when_it_runs_whole
 #[test]
 fn a_cluster_with_only_projections_needs_no_ledger() {
     let Some(cluster) = cluster("a cluster with only projections", &["eu", "us", "ap"], &[]) else { return };
-    cluster.numbers().for_each(|number| cluster.start_only_projections(number));
+    cluster.numbers().for_each(|number| cluster.start_with_arguments(number, &ONLY_PROJECTIONS));
     cluster.met();
     posts_reach_all(&cluster);
     for number in cluster.numbers() {

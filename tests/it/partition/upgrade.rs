@@ -1,4 +1,4 @@
-//! A rolling upgrade under load, from the program in `PLIMSOLL_TEST_OLD_BINARY`: `57c3043` or later.
+//! A rolling upgrade under load, from the program in `PLIMSOLL_TEST_OLD_BINARY`: 0.1.3 or later.
 //!
 //! Without that variable both versions are today's, so it only tests a rolling restart.
 
@@ -38,7 +38,7 @@ fn replacing_the_program_node_by_node_loses_nothing() {
             }
             cluster.stop(number);
             serves(load);
-            // `57c3043` can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
+            // 0.1.3 can lose its vote while it stops, and gets it back at its next start. Later releases need no exception.
             let has_stopped_todays = is_rollback || old == binary();
             if has_stopped_todays {
                 all_vote(&cluster);

@@ -115,7 +115,10 @@ pub(super) async fn start_one(settings: &Sources) -> Result<RunningNode, Failure
     let tokens = options.tokens.into_iter().map(BearerToken::for_console_guests).collect();
     let options = NodeOptions { has_test_controls: true, tokens, ..options };
     let started = async {
-        Node::start_with(options, Platform::real(&config).await?, ValidationSetup::real(&config).await?).await
+        let platform = Platform::real(&config).await?;
+        let mut setup = ValidationSetup::real(&config).await?;
+        setup.commit = crate::version::COMMIT;
+        Node::start_with(options, platform, setup).await
     };
     let node = started.await.map_err(|error| failure(&error))?;
     node.refuse_foreign_hosts();

@@ -25,7 +25,7 @@ use super::peers::Peers;
 use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
 use super::state_machine::Progress;
 use super::status::{LedgerState, LedgerStatus};
-use super::{bootstrap, quorum_recovery, read_index, rpc_handlers, submitting};
+use super::{bootstrap, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
 use crate::clock::NodeClock;
 use crate::mutex::lock;
 
@@ -183,6 +183,11 @@ impl Consensus {
         while self.shared.seat.get().is_some_and(|seat| seat.is_leader() || seat.is_voter()) {
             sleep(self.shared.timing().heartbeat).await;
         }
+    }
+
+    /// Why a rollout must not go on after this node has started, if there is a reason. Asks the other members.
+    pub async fn rollout_obstacle(&self) -> Option<String> {
+        rejoining::obstacle(&self.shared).await
     }
 
     /// Whether the disk of the local replica hangs. The replica can be read, but falls behind.

@@ -1,14 +1,16 @@
-//! Waits until a write is durable at several members, for clients that send `Plimsoll-Ack`.
+//! Waits until a write is durable at several members or in several regions, for clients that send `Plimsoll-Ack`.
 //!
 //! Followers acknowledge the facts that this node has stamped as part of its feed. A retried write may have been stamped elsewhere,
 //! and feeds can filter such facts out, so members are polled for them. Comparing the artifact's state would not do, because
 //! a superseded transition does not show in it. Nor would the key alone: a member may have the transition, but not the callback or the
 //! time that came under the same id.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use plimsoll_domain::id::Region;
 use plimsoll_domain::projection::{FactKey, Transition};
 use plimsoll_store::error::ReadError;
 use plimsoll_wire::peer::FRAME_BYTES_MAX;
@@ -17,6 +19,7 @@ use plimsoll_wire::record::v1::StoredFact;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Context;
+use crate::members::roster::Peer;
 use crate::projection::earlier_releases;
 
 /// How often members are asked again while they are waited for.
@@ -24,6 +27,43 @@ const ASK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The size of a stored transition without the texts of its refs, at most.
 const FACT_BYTES_MAX: usize = 8 << 10;
+
+/// Where a write has to be on disk before it is acknowledged. This node and its region count, too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ack {
+    Members(u32),
+    Regions(u32),
+}
+
+impl Ack {
+    /// How many members, or how many regions.
+    pub const fn wanted(self) -> u32 {
+        let (Self::Members(wanted) | Self::Regions(wanted)) = self;
+        wanted
+    }
+
+    /// Whether the disk of this node is enough.
+    pub const fn is_local(self) -> bool {
+        self.wanted() <= 1
+    }
+
+    /// Counts members or regions, given the region of each member that has a write.
+    fn count<'a>(self, holders: impl Iterator<Item = &'a Region>) -> u32 {
+        let count = match self {
+            Self::Members(_) => holders.count(),
+            Self::Regions(_) => holders.collect::<BTreeSet<_>>().len(),
+        };
+        u32::try_from(count).unwrap_or(u32::MAX)
+    }
+}
+
+/// Counts the members or the regions of this node and of the peers that match.
+pub(crate) fn count(context: &Context, ack: Ack, matches: impl Fn(&Peer) -> bool) -> u32 {
+    context.roster.view(|peers| {
+        let others = peers.values().filter(|peer| !peer.entry.gone && matches(peer));
+        ack.count(others.map(|peer| &peer.entry.member.region).chain([&context.options.region]))
+    })
+}
 
 /// While one of these exists, followers acknowledge this node's feed without delay.
 pub struct Awaiting(Arc<Context>);
@@ -42,12 +82,12 @@ impl Drop for Awaiting {
 }
 
 /// Waits for acknowledgements of the feed up to its present end.
-pub(crate) async fn replicated(context: &Context, members: u32, time_max: Duration) -> u32 {
+pub(crate) async fn replicated(context: &Context, ack: Ack, time_max: Duration) -> u32 {
     let sequence = context.projections.position().sequence;
     let mut acknowledged = context.roster.watch_acknowledged();
-    let count = || context.roster.count_members(|peer| peer.acknowledged >= sequence);
+    let count = || count(context, ack, |peer| peer.acknowledged >= sequence);
     let enough = async {
-        while count() < members {
+        while count() < ack.wanted() {
             if acknowledged.changed().await.is_err() {
                 return;
             }
@@ -62,7 +102,7 @@ pub(crate) async fn replicated(context: &Context, members: u32, time_max: Durati
 pub(crate) async fn replicated_facts(
     context: &Context,
     keys: &[FactKey],
-    members: u32,
+    ack: Ack,
     time_max: Duration,
 ) -> Result<Vec<u32>, ReadError> {
     let deadline = Instant::now() + time_max;
@@ -70,9 +110,9 @@ pub(crate) async fn replicated_facts(
     loop {
         let mut counts = Vec::with_capacity(keys.len());
         for question in &questions {
-            counts.extend(holders(context, question).await);
+            counts.extend(count_holders(context, question, ack).await);
         }
-        if counts.iter().all(|count| *count >= members) || Instant::now() >= deadline {
+        if counts.iter().all(|count| *count >= ack.wanted()) || Instant::now() >= deadline {
             return Ok(counts);
         }
         sleep(ASK_INTERVAL).await;
@@ -100,13 +140,13 @@ fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadE
     Ok(stored.chunks(facts_max).map(whole).collect())
 }
 
-/// Counts the members that have each fact of a question, including this node.
-async fn holders(context: &Context, question: &Question) -> Vec<u32> {
-    let mut counts = vec![1; question.facts];
-    for (_, _, answer) in context.ask_all(question.path, &question.frame, decode_held).await {
-        for (count, is_held) in counts.iter_mut().zip(answer.unwrap_or_default()) {
-            *count += u32::from(is_held);
-        }
-    }
-    counts
+/// Counts the members or the regions that have each fact of a question, including this node.
+async fn count_holders(context: &Context, question: &Question, ack: Ack) -> Vec<u32> {
+    let answers = context.ask_all(question.path, &question.frame, decode_held).await;
+    let count = |fact: usize| {
+        let holders =
+            answers.iter().filter(|(_, _, held)| held.as_ref().is_ok_and(|held| held.get(fact) == Some(&true)));
+        ack.count(holders.map(|(_, region, _)| region).chain([&context.options.region]))
+    };
+    (0..question.facts).map(count).collect()
 }

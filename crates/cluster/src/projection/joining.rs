@@ -4,6 +4,8 @@
 //! starts, the node waits longer for the members that it has not met. A node that joins for the first time also runs anti-entropy
 //! with one peer, because no feed carries the facts of gone members. A restored node runs it with all peers, for the facts that it had
 //! stamped itself.
+//!
+//! A new node that finds no ready peer goes on without one, and so begins a cluster. With [`Bootstrap::Never`] it waits instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::context::Context;
 use crate::members::roster::Peer;
 use crate::net::link::Link;
+use crate::options::Bootstrap;
 use crate::projection::anti_entropy::run_with;
 use crate::projection::data_of_departed;
 
@@ -31,6 +34,9 @@ const GATHERING_UNREADY: Duration = Duration::from_secs(3);
 /// How often progress is checked, and logged.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How often a node says that it still waits for its cluster.
+const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How long anti-entropy may take before it is hedged with another peer. Doubles each time.
 const HEDGE_AFTER: Duration = Duration::from_secs(3);
@@ -47,7 +53,9 @@ const COMPARISONS_MAX: u32 = 30;
 pub(crate) async fn run(context: Arc<Context>) {
     let joined = context.lifecycle.has_joined();
     let knows_no_peer = context.roster.is_empty();
-    if !context.seeds.addresses.is_empty() || !knows_no_peer {
+    if must_join(&context) {
+        join(&context).await;
+    } else if !context.seeds.addresses.is_empty() || !knows_no_peer {
         InitialSync::new(&context).run(joined).await;
         if !joined {
             compare(&context).await;
@@ -62,6 +70,42 @@ pub(crate) async fn run(context: Arc<Context>) {
         sleep(SETTLE_INTERVAL).await;
     }
     context.identity.settle();
+}
+
+/// Whether this node has never been ready, and must not begin a cluster.
+pub(crate) fn must_join(context: &Context) -> bool {
+    context.bootstrap == Bootstrap::Never && !context.lifecycle.has_joined()
+}
+
+/// Tells an operator what such a node waits for.
+pub(crate) fn describe_wait(context: &Context) -> String {
+    if has_ready_peer(context) {
+        return "this node is new, and fetches the data of its cluster".to_owned();
+    }
+    let seeds = context.seeds.addresses.join(", ");
+    format!("this node is empty and has `bootstrap = false`: it waits for a ready member of its cluster at {seeds}")
+}
+
+fn has_ready_peer(context: &Context) -> bool {
+    best_peer(context, &BTreeSet::new()).is_some()
+}
+
+/// Returns once this node has the data of a ready peer. If that peer goes away halfway, it waits for the next.
+async fn join(context: &Context) {
+    loop {
+        let mut log_at = Instant::now() + LOG_INTERVAL;
+        while !has_ready_peer(context) {
+            if Instant::now() >= log_at {
+                tracing::warn!("{}", describe_wait(context));
+                log_at = Instant::now() + WAITING_LOG_INTERVAL;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        InitialSync::new(context).run(false).await;
+        if compare(context).await {
+            return;
+        }
+    }
 }
 
 /// Whether a ready node should commit to its cluster id. Without members and data it has nothing to protect.
@@ -175,23 +219,25 @@ impl<'a> InitialSync<'a> {
 }
 
 /// Runs anti-entropy until it succeeds with one peer. A slow run is hedged, because its peer may have failed.
-async fn compare(context: &Context) {
+/// Returns whether it has succeeded.
+async fn compare(context: &Context) -> bool {
     let mut asked = BTreeSet::new();
     let mut comparing = FuturesUnordered::new();
     let mut hedge_after = HEDGE_AFTER;
     for _ in 0..COMPARISONS_MAX {
         match best_peer(context, &asked) {
-            Some((_, _, theirs)) if context.projections.fingerprint().is_ok_and(|own| own == theirs) => return,
+            Some((_, _, theirs)) if context.projections.fingerprint().is_ok_and(|own| own == theirs) => return true,
             Some((node, link, theirs)) => {
                 asked.insert(node);
                 comparing.push(async move { (node, run_with(context, &link, theirs).await) });
             }
-            None if comparing.is_empty() && asked.is_empty() => return,
+            None if comparing.is_empty() && asked.is_empty() => return false,
             None => {}
         }
         match timeout(hedge_after, comparing.next()).await {
             Ok(Some((node, Ok(run)))) => {
-                return tracing::info!(peer = %node, facts = run.facts, "compared the data with a peer");
+                tracing::info!(peer = %node, facts = run.facts, "compared the data with a peer");
+                return true;
             }
             Ok(Some((node, Err(error)))) => {
                 tracing::warn!(peer = %node, %error, "cannot compare the data with a peer");
@@ -203,13 +249,17 @@ async fn compare(context: &Context) {
             Err(_) => hedge_after *= 2,
         }
     }
+    false
 }
 
-/// A peer that was not asked yet and is ready, or else the one with the most facts.
+/// A peer that was not asked yet and is ready, or else the one with the most facts. A node that must join takes only a ready peer:
+/// the others may be as empty as it is.
 fn best_peer(context: &Context, asked: &BTreeSet<NodeId>) -> Option<(NodeId, Link, Fingerprint)> {
+    let needs_ready = must_join(context);
     context.roster.view(|peers| {
         let ranked = |(node, peer): (&NodeId, &Peer)| {
-            let heartbeat = peer.heartbeat.filter(|_| !asked.contains(node))?;
+            let heartbeat =
+                peer.heartbeat.filter(|heartbeat| !asked.contains(node) && (heartbeat.ready || !needs_ready))?;
             Some(((heartbeat.ready, heartbeat.facts.count), (*node, peer.link.clone()?, heartbeat.facts)))
         };
         peers.iter().filter_map(ranked).max_by_key(|(rank, _)| *rank).map(|(_, peer)| peer)

@@ -5,6 +5,7 @@ use plimsoll_domain::projection::{Fact, FactKey};
 use plimsoll_wire::peer::HAS_PLACES;
 
 use super::*;
+use crate::projection::acknowledging::Ack;
 
 fn key_of(id: &str) -> FactKey {
     FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap())
@@ -41,8 +42,13 @@ async fn a_member_that_has_a_transition_without_its_callback_is_no_copy_of_the_c
     let members = net.start_all(&["eu", "us"]).await;
     members[0].try_post_with("spec", "t-1", produced(None)).await.unwrap();
     converged(&members, 1).await;
-    let copies =
-        async || members[0].cluster.replicated_facts(&[key_of("t-1")], 2, Duration::from_millis(300)).await.unwrap();
+    let copies = async || {
+        members[0]
+            .cluster
+            .replicated_facts(&[key_of("t-1")], Ack::Members(2), Duration::from_millis(300))
+            .await
+            .unwrap()
+    };
     assert_eq!(copies().await, [2]);
     // The other refuses the callback for now, as its stamp is from the future.
     members[0].set_time_ahead(20_000);

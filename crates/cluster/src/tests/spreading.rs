@@ -4,6 +4,7 @@ use plimsoll_domain::id::TransitionId;
 use plimsoll_domain::projection::FactKey;
 
 use super::*;
+use crate::projection::acknowledging::Ack;
 use crate::status::NodeState;
 
 #[tokio::test(start_paused = true)]
@@ -102,17 +103,18 @@ async fn a_write_waits_for_the_requested_number_of_replicas() {
     let net = Net::default();
     let members = net.start_all(&["eu", "us", "ap"]).await;
     members[0].post("a", "t").await;
-    let replicated = members[0].cluster.replicated(3, Duration::from_secs(60)).await;
+    let replicated = members[0].cluster.replicated(Ack::Members(3), Duration::from_secs(60)).await;
     assert_eq!(replicated, 3);
     assert!(members.iter().all(|member| member.projections.fingerprint().unwrap().count == 1));
     // A node that did not stamp it asks the others.
     let [known, unknown] = ["t", "t-9"].map(|id| FactKey::of_transition(&tenant(), &TransitionId::parse(id).unwrap()));
-    let there = members[2].cluster.replicated_facts(&[known, unknown], 3, Duration::from_millis(200)).await;
+    let there =
+        members[2].cluster.replicated_facts(&[known, unknown], Ack::Members(3), Duration::from_millis(200)).await;
     assert_eq!(there.unwrap(), [3, 1]);
     members[1].cluster.set_cut(true);
     members[0].post("a", "t-2").await;
-    assert_eq!(members[0].cluster.replicated(2, Duration::from_secs(60)).await, 2);
-    assert_eq!(members[0].cluster.replicated(3, Duration::from_millis(100)).await, 2);
+    assert_eq!(members[0].cluster.replicated(Ack::Members(2), Duration::from_secs(60)).await, 2);
+    assert_eq!(members[0].cluster.replicated(Ack::Members(3), Duration::from_millis(100)).await, 2);
     for member in members {
         member.stop().await;
     }

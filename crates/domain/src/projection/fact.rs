@@ -110,8 +110,9 @@ impl Fact {
     }
 
     /// Whether a replica with this fact has all that the writer of `other` posted under the same id: its time, and its resolved refs.
+    /// A tombstone covers the earlier ones of its artifact.
     pub fn covers(&self, other: &Self) -> bool {
-        let Some((own, theirs)) = self.transition().zip(other.transition()) else { return true };
+        let Some((own, theirs)) = self.transition().zip(other.transition()) else { return self.first >= other.first };
         let has_time = other.occurred_at.is_none_or(|time| self.place().time() <= time);
         !own.is_same_transition(theirs) || (has_time && theirs.resolved_beyond(own).next().is_none())
     }

@@ -10,6 +10,8 @@ use crate::reports::state::Reports;
 
 #[cfg_attr(test, derive(Default))]
 pub(crate) struct OverviewSettings {
+    /// The version of the program, with its commit if that is known.
+    pub(crate) version: String,
     /// The tenants whose pull requests are polled at GitHub.
     pub(crate) github_tenants: Vec<String>,
     /// Whether an admin may cut the node off from its peers, for a test.

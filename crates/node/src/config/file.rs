@@ -8,6 +8,7 @@ use super::settings::SETTINGS;
 use super::{Config, ConfigError, Origin};
 use crate::config::Setting;
 use crate::http::access::{BearerToken, Scopes, TokenRule};
+use crate::http::issuers;
 use crate::settings::TOKENS;
 use crate::{environments, repositories, validation};
 
@@ -33,6 +34,10 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
         repositories: table.remove(repositories::settings::KEY),
         environments: table.remove(environments::settings::KEY),
     };
+    if let Some(list) = table.remove(issuers::options::KEY) {
+        let invalid = |rule| ConfigError::Invalid { setting: issuers::options::KEY, origin: origin.clone(), rule };
+        config.validation.issuers = issuers::options::parse(&list).map_err(invalid)?;
+    }
     for (key, value) in table {
         let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else {
             return Err(ConfigError::UnknownKey { path: path.to_path_buf(), key });

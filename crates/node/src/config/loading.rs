@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_domain::id::{ClusterName, Region, TenantId};
 
 use super::settings::SETTINGS;
@@ -11,9 +12,8 @@ use super::validation_options::ValidationOptions;
 use super::{AnonRead, Config, ConfigError, CorsOrigins, LogFormat, Origin, VARIABLE_PREFIX, file};
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::github::GithubOptions;
-use crate::http::access::only_tenant;
 use crate::packages::PackageOptions;
-use crate::settings::{REPOSITORY, variable_of};
+use crate::settings::{BOOTSTRAP, REPOSITORY, variable_of};
 use crate::{environments, repositories, validation};
 
 /// The sources of settings. They have secrets, so they cannot be printed.
@@ -63,6 +63,10 @@ impl Config {
             }
         }
         config.check()?;
+        if config.validation.bootstrap == Bootstrap::Never && (config.seed.is_empty() || config.peer_listen.is_none()) {
+            let rule = "`false` needs `seed` and `peer_listen`, or the node could never find its cluster".to_owned();
+            return Err(ConfigError::Invalid { setting: BOOTSTRAP, origin: sources.origin_of(BOOTSTRAP), rule });
+        }
         if let Some((path, deferred)) = deferred {
             config.apply_deferred(path, &deferred)?;
         }
@@ -76,8 +80,8 @@ impl Config {
     fn apply_deferred(&mut self, path: &Path, deferred: &file::Deferred) -> Result<(), ConfigError> {
         let invalid = |setting, rule| ConfigError::Invalid { setting, origin: Origin::File(path.to_path_buf()), rule };
         if let Some(table) = &deferred.validation {
-            let inherited =
-                validation::settings::Inherited { tenant: only_tenant(&self.tokens), github_api: &self.github.api };
+            let tenant = self.only_tenant().cloned();
+            let inherited = validation::settings::Inherited { tenant: tenant.as_ref(), github_api: &self.github.api };
             (self.validation.queues, self.validation.webhooks) = validation::settings::parse(table, &inherited)
                 .map_err(|rule| invalid(validation::settings::KEY, rule))?;
         }
@@ -94,10 +98,10 @@ impl Config {
 
     /// The tenant of a repository that names none: the only one with API tokens, or the anonymous one if there are no tokens.
     fn tenant_of_repositories(&self) -> Option<TenantId> {
-        if self.tokens.is_empty() {
+        if self.grants().next().is_none() {
             self.tenant_of(&self.anon_read).or_else(|| self.tenant_of(&self.anon_projections))
         } else {
-            only_tenant(&self.tokens).cloned()
+            self.only_tenant().cloned()
         }
     }
 
@@ -147,10 +151,10 @@ impl Config {
 
     fn check(&self) -> Result<(), ConfigError> {
         let anonymous = [&self.anon_read, &self.anon_projections];
-        if self.tokens.is_empty() && anonymous == [&AnonRead::Nothing; 2] {
+        if self.tokens.is_empty() && self.validation.issuers.is_empty() && anonymous == [&AnonRead::Nothing; 2] {
             return Err(ConfigError::NoTokens);
         }
-        let one_tenant = self.tokens.is_empty() || only_tenant(&self.tokens).is_some();
+        let one_tenant = self.grants().next().is_none() || self.only_tenant().is_some();
         if anonymous.contains(&&AnonRead::OnlyTenant) && !one_tenant {
             return Err(ConfigError::AnonReadAmbiguous);
         }

@@ -277,3 +277,29 @@ fn characters_from_a_word_processor_are_named() {
         assert!(error.starts_with("plimsoll.toml, line 1: ") && error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn a_node_that_must_not_bootstrap_needs_seeds_and_a_peer_port() {
+    let [never, seed, port] = [("bootstrap", "false"), ("seed", "a.example:7172"), ("peer_listen", "127.0.0.1:7172")];
+    assert!(load("", &[TOKEN], &[never, seed, port]).is_ok());
+    for flags in [[never, seed], [never, port]] {
+        assert!(
+            load("", &[TOKEN], &flags).unwrap_err().starts_with("--bootstrap: `false` needs `seed` and `peer_listen`")
+        );
+    }
+    assert_eq!(
+        load("bootstrap = 'never'", &[TOKEN], &[]).unwrap_err(),
+        "plimsoll.toml: bootstrap: must be true or false"
+    );
+}
+
+#[test]
+fn an_issuer_can_take_the_place_of_api_tokens() {
+    let issuer = "[[issuers]]\nurl = 'https://id.example'\naudience = 'plimsoll'\n[[issuers.rules]]\ntenant = 'acme'\nscopes = ['read']\n";
+    let config = load(&format!("anon_projections = true\n{issuer}claims.sub = 'ci'"), &[], &[]).unwrap();
+    assert_eq!(config.node_options().anonymous_projections.unwrap().as_str(), "acme");
+    assert!(load(&format!("{issuer}claims.sub = 'ci'"), &[], &[]).is_ok());
+    assert!(
+        load(issuer, &[], &[]).unwrap_err().starts_with("plimsoll.toml: issuers: issuer 1: rule 1: claims: must name")
+    );
+}

@@ -2,14 +2,17 @@
 
 use std::net::SocketAddr;
 
+use plimsoll_cluster::cluster::Bootstrap;
+
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forges::options::WebhookSecrets;
+use crate::http::issuers::options::IssuerOptions;
 use crate::repositories::options::RepositoryOptions;
 use crate::repositories::settings::Locations;
 use crate::validation::leader::webhooks::WebhookOptions;
 use crate::validation::options::QueueOptions;
 
-/// The settings of post-merge validation.
+/// The settings of post-merge validation, and those that came after it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ValidationOptions {
@@ -22,4 +25,6 @@ pub struct ValidationOptions {
     /// `[[repositories]]`, then an entry for each of `repository_locations`.
     pub(crate) repositories: Vec<RepositoryOptions>,
     pub(crate) environments: ConfiguredEnvironments,
+    pub(crate) issuers: Vec<IssuerOptions>,
+    pub(crate) bootstrap: Bootstrap,
 }

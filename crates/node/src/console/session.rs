@@ -1,7 +1,7 @@
 //! Sign-in, and the cookie of a session.
 //!
-//! A node stores no sessions. The cookie has a secret that is derived from the token, so it is valid at every node and over restarts, and
-//! for as long as the token is. It opens only the console.
+//! A node stores no sessions. The cookie has a secret that is derived from the API token, so it is valid at every node and over restarts,
+//! and for as long as the token is. It opens only the console. For a JWT the cookie has the token itself, as each node has to check it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
 use axum::response::{Html, IntoResponse as _, Redirect, Response};
+use futures_util::future::OptionFuture;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use plimsoll_wire::problem::Kind;
@@ -20,10 +21,15 @@ use super::links;
 use super::page::Page;
 use super::state::Console;
 use super::view::View;
-use crate::http::access::{Scope, session_secret};
+use crate::http::access::Scope;
+use crate::http::api_token::session_secret;
 use crate::http::error::ApiError;
+use crate::http::issuers::refusal::Refusal;
 
 const COOKIE: &str = "plimsoll_session";
+
+/// Browsers drop a cookie of over 4,096 bytes with its name.
+const COOKIE_BYTES_MAX: usize = 4_000;
 
 /// A token and the longest address, all of it percent-encoded.
 const FORM_BYTES_MAX: usize = 32 << 10;
@@ -58,21 +64,39 @@ pub(super) async fn sign_in(
     let form = Form::parse(&String::from_utf8_lossy(&body));
     let next = form.get("next").filter(|next| is_of_console(next)).unwrap_or(links::HOME);
     let token = form.trimmed("token").unwrap_or_default();
-    let secret = session_secret(token);
-    let Err(error) = console.sessions.identify(&bearer(secret.as_bytes()), Scope::Read) else {
-        return Ok(redirect(&head.headers, next, &secret));
+    let refusal = match session_of(&console, token).await {
+        Ok(secret) => return Ok(redirect(&head.headers, next, &secret)),
+        Err(refusal) => refusal,
     };
-    let refusal = match error.problem.known_kind() {
+    let page = Page::sign_in(StatusCode::FORBIDDEN, next, Some(&refusal));
+    let frame =
+        Frame { view: View::SignIn, visitor: &Visitor::Anonymous, address: next, context: None, is_live: false };
+    Ok((page.status, Html(frame.around(&page.title, &page.main))).into_response())
+}
+
+/// The value of the cookie for a token, or the sentence with which the form refuses it.
+async fn session_of(console: &Console, token: &str) -> Result<String, String> {
+    OptionFuture::from(console.sessions.awaited_keys(&bearer(token.as_bytes()))).await;
+    let check = |secret: String| console.sessions.identify(&bearer(secret.as_bytes()), Scope::Read).map(|_| secret);
+    let secret = match console.sessions.issuers().verify(token.as_bytes()) {
+        Err(Refusal::Unknown) => session_secret(token),
+        // An API token may have the form of a JWT.
+        Err(refusal) => {
+            return check(session_secret(token)).map_err(|_| format!("This token is not accepted: {refusal}."));
+        }
+        Ok(_) if token.len() > COOKIE_BYTES_MAX => {
+            return Err("This token is too long for the cookie of a browser.".to_owned());
+        }
+        Ok(_) => token.to_owned(),
+    };
+    let refusal = |error: ApiError| match error.problem.known_kind() {
         Some(Kind::Forbidden) => "This token may not read. The console needs a token with the scope read.",
         _ if token.contains(':') => {
             "This token is not known here. Enter only the secret, without the tenant and the scopes."
         }
         _ => "This token is not known here. Check that you copied all of it.",
     };
-    let page = Page::sign_in(StatusCode::FORBIDDEN, next, Some(refusal));
-    let frame =
-        Frame { view: View::SignIn, visitor: &Visitor::Anonymous, address: next, context: None, is_live: false };
-    Ok((page.status, Html(frame.around(&page.title, &page.main))).into_response())
+    check(secret).map_err(|error| refusal(error).to_owned())
 }
 
 pub(super) async fn sign_out(head: Parts) -> Result<Response, ApiError> {

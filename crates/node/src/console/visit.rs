@@ -152,7 +152,7 @@ impl Visit {
         if self.view == View::SignIn {
             return Page::sign_in(StatusCode::OK, self.query.get("next").unwrap_or(links::HOME), None);
         }
-        let refusal = "Your token is no longer accepted: it was removed or replaced on the node. Sign in again, and you are back on this page.";
+        let refusal = "Your token is no longer accepted: it has expired, or was removed from the node. Sign in again, and you are back on this page.";
         Page::sign_in(StatusCode::UNAUTHORIZED, &self.address, (self.visitor == Visitor::Refused).then_some(refusal))
     }
 

@@ -14,12 +14,13 @@ use plimsoll_store::projection::Projections;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 
-use super::access::{Access, Caller, Scope};
+use super::access::{Access, Caller};
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
+use super::scopes::Need;
 use super::turns::AllTurns;
 use crate::metrics::Metrics;
 use crate::tasks::health::{Health, Product};
@@ -72,6 +73,8 @@ pub(crate) struct RequestState {
     pub(crate) turns: AllTurns,
     /// Set by the owner of the node, if requests must name a loopback host.
     pub(crate) is_loopback_only: AtomicBool,
+    /// Whether the startup probe has passed.
+    pub(crate) has_started: AtomicBool,
 }
 
 impl std::ops::Deref for App {
@@ -103,14 +106,19 @@ impl App {
         trouble.map_or(Ok(()), |detail| Err(ApiError::new(Kind::ProductUnavailable, detail).retry_after(STORE_RETRY)))
     }
 
+    /// Refuses a request for projections while the node waits for its cluster: it would answer 404 for artifacts that exist.
+    pub(crate) fn require_cluster(&self) -> Result<(), ApiError> {
+        self.cluster.as_ref().and_then(Cluster::awaited_cluster).map_or(Ok(()), |wait| Err(ApiError::not_ready(wait)))
+    }
+
     /// Whether balancers are being told that the node stops.
     pub(crate) fn is_draining(&self) -> bool {
         self.draining.load(Ordering::Relaxed)
     }
 
-    /// Authorizes a request for `scope` on all data of its tenant, and applies the rate limit.
-    pub(crate) fn authorize(&self, headers: &HeaderMap, scope: Scope) -> Result<Caller, ApiError> {
-        self.admit(|access| access.authorize(headers, scope))
+    /// Authorizes a request on the data of its tenant, and applies the rate limit.
+    pub(crate) fn authorize(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<Caller, ApiError> {
+        self.admit(|access| access.authorize(headers, need))
     }
 
     /// The same for a request that reads projections, which may be open where nothing else is.
@@ -127,9 +135,9 @@ impl App {
         Ok(caller)
     }
 
-    /// Like [`App::authorize`], for a write to the ledger: returns the tenant and the actor.
-    pub(crate) fn identify(&self, headers: &HeaderMap, scope: Scope) -> Result<(TenantId, Actor), ApiError> {
-        let (tenant, actor) = self.access.identify(headers, scope)?;
+    /// Like [`App::authorize`], for a request that needs a token: returns the tenant and the actor.
+    pub(crate) fn identify(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<(TenantId, Actor), ApiError> {
+        let (tenant, actor) = self.access.identify(headers, need)?;
         self.rate_limits.check(&Caller::with_token(&tenant))?;
         Ok((tenant, actor))
     }

@@ -90,7 +90,7 @@ problems! {
     OfEvents: PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
     OfForming: LedgerFormed, MemberDisagrees, ProductUnavailable;
     OfRecovery: LedgerFormed, MemberDisagrees, LedgerNotFormed, ProductUnavailable;
-    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, DiskFull;
+    OfRetirement: NoSuchRoute, NotProjected, ProjectionMoved, InvalidField, MigrationPending, ClockFenced, UnderReplicated, DiskFull;
 }
 
 /// A read of the ledger that has an entity tag.

@@ -13,6 +13,7 @@ pub(crate) fn render(app: &App, text: &mut String) {
     let help = "Lines of the log that were dropped because the reader of the log was too slow.";
     counter(text, "plimsoll_log_lines_lost_total", help).value((app.log_lines_lost)());
     app.health.render(text);
+    app.access.issuers().render_metrics(text);
 
     gauge(text, "plimsoll_event_streams", "Open streams of server-sent events.")
         .value(app.requests.limits.event_streams.in_use());

@@ -186,8 +186,25 @@ impl Api {
         }
     }
 
-    /// Gives a request to the router, or to another member if this node's disk is too full for it.
+    /// Answers a request by its route. It first waits for the key of its token, if that is being fetched.
     fn route<B>(
+        &self,
+        request: Request<B>,
+        id: &HeaderValue,
+    ) -> impl Future<Output = Result<Response, ApiError>> + use<B>
+    where
+        B: http_body::Body<Data = Bytes> + Send + 'static,
+        B::Error: Into<axum::BoxError>,
+    {
+        let Some(keys) = self.observer.app.access.awaited_keys(request.headers()) else {
+            return self.dispatch(request, id).right_future();
+        };
+        let (api, id) = (self.clone(), id.clone());
+        keys.then(move |()| api.dispatch(request, &id)).boxed().left_future()
+    }
+
+    /// Gives a request to the router, or to another member if this node's disk is too full for it.
+    fn dispatch<B>(
         &self,
         mut request: Request<B>,
         id: &HeaderValue,

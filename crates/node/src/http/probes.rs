@@ -1,5 +1,6 @@
-//! Liveness and readiness. They show no artifacts, and need no token.
+//! Liveness, readiness, and the end of the start. They show no artifacts, and need no token.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
@@ -21,11 +22,11 @@ use crate::http::mounted::Mounted;
 
 /// Whether a path is a probe, or the page of metrics.
 pub(crate) fn is_probe(path: &str) -> bool {
-    matches!(path, "/healthz" | "/readyz" | "/metrics")
+    matches!(path, "/healthz" | "/readyz" | "/startupz" | "/metrics")
 }
 
 pub(crate) fn router() -> OpenApiRouter<Mounted<()>> {
-    OpenApiRouter::new().routes(routes!(healthz)).routes(routes!(readyz))
+    OpenApiRouter::new().routes(routes!(healthz)).routes(routes!(readyz)).routes(routes!(startupz))
 }
 
 /// Check that the process is alive, for a supervisor
@@ -71,6 +72,49 @@ async fn readyz(app: App) -> Response {
     // An event that one node cannot apply may be too much for all of them. They serve projections all the same.
     let reason = reason.or_else(|| ledger_trouble(&app).map(|_| Kind::NotReady));
     uncached_json(status, &Readiness { ready: reason.is_none(), reason: reason.map(Kind::uri), trouble: trouble(&app) })
+}
+
+/// Check whether the node has rejoined its cluster and the ledger, for a rollout
+///
+/// Stop the next node only after this has answered 200: the node has caught up with both planes, and three members vote again. A node
+/// that has lost the ledger keeps answering 503. If no member that it reaches has a leader, as in a region that is cut off, it answers
+/// 200 from 20 seconds after its start. After the first 200 the answer no longer changes.
+#[utoipa::path(
+    get,
+    path = "/startupz",
+    operation_id = "startupz",
+    tag = "operations",
+    responses(
+        (status = 200, description = "The node has started", body = Readiness),
+        (status = 503, description = "Do not stop another node: `trouble` says what this one waits for", body = Readiness)
+    ),
+    security(())
+)]
+async fn startupz(app: App) -> Response {
+    let has_started = &app.requests.has_started;
+    let trouble = if has_started.load(Ordering::Relaxed) { None } else { rollout_obstacle(&app).await };
+    has_started.fetch_or(trouble.is_none(), Ordering::Relaxed);
+    let status = if trouble.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let reason = trouble.as_ref().map(|_| Kind::NotReady.uri());
+    uncached_json(status, &Readiness { ready: trouble.is_none(), reason, trouble })
+}
+
+async fn rollout_obstacle(app: &App) -> Option<String> {
+    if let Some(cluster) = &app.cluster {
+        if !cluster.is_ready() {
+            return trouble(app).or_else(|| Some("this node is catching up with its cluster".to_owned()));
+        }
+        // Such a node is not cut off: its own version or settings keep it out.
+        let is_connected = cluster.members().iter().any(|member| member.is_connected);
+        if let Some(refusal) = cluster.seed_refusal().filter(|_| !is_connected) {
+            return Some(refusal);
+        }
+    }
+    match &app.ledger {
+        Some(ledger) => ledger.rollout_obstacle().await,
+        None if app.runs_only_projections => None,
+        None => Some("this node cannot take part in the ledger: see its log".to_owned()),
+    }
 }
 
 /// An answer that no cache keeps: it is about this moment.
@@ -126,7 +170,7 @@ fn ledger_trouble(app: &App) -> Option<String> {
     is_out.then(|| format!("the ledger is {state}"))
 }
 
-/// What is wrong between this node and the other members, or with its clock, its disk or a product, if anything is.
+/// What is wrong between this node and the other members, or with its clock, its disk, an issuer or a product, if anything is.
 pub(crate) fn trouble(app: &App) -> Option<String> {
     if app.lacks_peer_port {
         let detail = "this node is a member of a cluster, but was started without peer_listen: it may lack data of \
@@ -137,7 +181,15 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
         |since: Duration| format!("for {} s no other member has received this node's writes", since.as_secs());
     let of_cluster = |cluster: &Cluster| cluster.unacknowledged_for().map(unheard).or_else(|| cluster.seed_refusal());
     let of_cluster = app.cluster.as_ref().and_then(of_cluster).or_else(|| ledger_trouble(app));
-    let troubles = [of_cluster, disk_trouble(app), stamps_ahead(app), clock_trouble(app), app.health.trouble(|_| true)];
+    let troubles = [
+        app.cluster.as_ref().and_then(Cluster::awaited_cluster),
+        of_cluster,
+        disk_trouble(app),
+        stamps_ahead(app),
+        clock_trouble(app),
+        app.access.issuers().trouble(),
+        app.health.trouble(|_| true),
+    ];
     troubles.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
 }
 

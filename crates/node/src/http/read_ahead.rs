@@ -12,9 +12,9 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, timeout_at};
 
-use super::access::Scope;
 use super::body_memory::BodyReservation;
 use super::extract::announced_bytes;
+use super::scopes::Need;
 use crate::http::app::{App, stopped};
 
 /// More than a request of `plimsoll import`.
@@ -30,7 +30,7 @@ const TIME_MAX: Duration = Duration::from_secs(30);
 pub(crate) async fn read_ahead(app: &App, request: Request) -> Request {
     let length = announced_bytes(request.headers()).and_then(|bytes| usize::try_from(bytes).ok());
     let Some(length @ ..=BYTES_MAX) = length else { return request };
-    let Ok((tenant, _)) = app.access.identify(request.headers(), Scope::Write) else { return request };
+    let Ok((tenant, _)) = app.access.identify(request.headers(), Need::POST_TRANSITIONS) else { return request };
     let mut room = app.requests.body_memory.of_tenant(&tenant);
     if room.grow_to(length).is_err() || room.is_scarce() {
         return request;

@@ -30,6 +30,11 @@ impl Dialer {
         Self { connector, https: Arc::default() }
     }
 
+    /// A dialer that trusts these authorities in place of those of the system.
+    pub(crate) fn trusting(&self, https: Https) -> Self {
+        Self { connector: Arc::clone(&self.connector), https: Arc::new(OnceLock::from(Ok(https))) }
+    }
+
     /// Connects to the server of a URL.
     pub(crate) async fn open(&self, url: &Url) -> Result<Connection, Unanswered> {
         let https = url.is_https().then(|| self.https.get_or_init(Https::of_the_system).as_ref()).transpose();

@@ -10,9 +10,9 @@ use plimsoll_domain::id::{Author, TenantId};
 use super::artifact_index::ArtifactIndex;
 use super::metrics::{self, WriteCounters};
 use super::purging;
-use crate::http::access::Scope;
 use crate::http::app::App;
 use crate::http::error::ApiError;
+use crate::http::scopes::Need;
 use crate::tasks::health::Product;
 use crate::tasks::supervisor::Supervisor;
 
@@ -59,8 +59,9 @@ impl ProjectionPlane {
 
     /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
     /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
-    pub(super) fn authorize_write(&self, headers: &HeaderMap) -> Result<(TenantId, Author), ApiError> {
-        let (tenant, actor) = self.app.identify(headers, Scope::Write)?;
+    pub(super) fn authorize_write(&self, headers: &HeaderMap, need: Need) -> Result<(TenantId, Author), ApiError> {
+        let (tenant, actor) = self.app.identify(headers, need)?;
+        self.app.require_cluster()?;
         if self.app.cluster.as_ref().is_some_and(|cluster| cluster.awaits_seeds()) {
             let detail = "the node is new, and has not reached the members of its cluster yet";
             return Err(ApiError::not_ready(detail));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use plimsoll_cluster::cluster::ClusterError;
 use plimsoll_cluster::net::tls::Tls;
-use plimsoll_cluster::net::{Listener, Network, Security, Tcp};
+use plimsoll_cluster::net::{Connector, Listener, Network, Security, Tcp};
 use plimsoll_store::blobs::Blobs;
 use plimsoll_store::directory::{self, Directory};
 use plimsoll_store::engine::EngineOptions;
@@ -31,7 +31,6 @@ impl Platform {
         let bucket = config.packages.bucket.open(Arc::new(Tcp)).map_err(StartError::Bucket)?;
         if !restore_marks::is_drill(&config.data_dir) {
             platform.bucket = bucket;
-            platform.github = Some(Arc::new(Tcp));
         }
         Ok(platform)
     }
@@ -74,7 +73,7 @@ impl Platform {
             date_header: DateHeader::OfTheSystem,
             log_lines_lost: Arc::new(|| 0),
             peers,
-            github: None,
+            github: (!is_drill).then(|| Arc::new(Tcp) as Arc<dyn Connector>),
             directory: Some(directory),
         })
     }

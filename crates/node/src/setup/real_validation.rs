@@ -39,7 +39,7 @@ impl ValidationSetup {
                 webhooks: Vec::new(),
                 forge_secrets: options.forge_secrets.clone(),
                 forge_sessions: shared.sessions,
-                grpc: None,
+                ..Self::real_for_projections(config)
             });
         }
         for (position, entry) in (1..).zip(&options.repositories) {
@@ -64,7 +64,14 @@ impl ValidationSetup {
             forge_secrets: options.forge_secrets.clone(),
             forge_sessions: shared.sessions,
             grpc,
+            ..Self::real_for_projections(config)
         })
+    }
+
+    /// Only the settings that the projection store needs: `[[issuers]]` and `bootstrap`.
+    #[must_use]
+    pub fn real_for_projections(config: &Config) -> Self {
+        Self { issuers: config.validation.issuers.clone(), bootstrap: config.validation.bootstrap, ..Self::default() }
     }
 }
 

@@ -1,13 +1,15 @@
-//! Everything that a node needs for validation.
+//! Everything that a node needs for validation, and what else the released `NodeOptions` has no field for.
 
 use std::fmt;
 use std::sync::Arc;
 
+use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_cluster::net::Listener;
 
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::forge_api::account::Sessions;
 use crate::forges::options::WebhookSecrets;
+use crate::http::issuers::options::IssuerOptions;
 use crate::repositories::RepositorySetup;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
@@ -27,6 +29,10 @@ pub struct ValidationSetup {
     pub(crate) forge_sessions: Sessions,
     /// The listener of the gRPC API, without TLS.
     pub(crate) grpc: Option<Box<dyn Listener>>,
+    pub(crate) issuers: Vec<IssuerOptions>,
+    pub(crate) bootstrap: Bootstrap,
+    /// The commit that the program was built from, if it is known. The list of members shows it.
+    pub commit: Option<&'static str>,
 }
 
 impl fmt::Debug for ValidationSetup {

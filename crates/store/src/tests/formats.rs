@@ -37,7 +37,7 @@ fn a_format_from_before_the_first_release_is_refused_with_the_way_out() {
         let opened = Projections::open(Arc::new(engine.clone()), fresh, &options(&Arc::default(), &Arc::default()));
         for error in [opened.unwrap_err(), migrate(&engine, Run::Real).unwrap_err()] {
             assert!(matches!(error, FormatError::Older { found } if found == old), "{error}");
-            assert!(error.to_string().contains("`plimsoll migrate` of release b26285b"), "{error}");
+            assert!(error.to_string().contains("`plimsoll migrate` of release 0.1.2"), "{error}");
         }
     }
 }

@@ -377,7 +377,7 @@ pub struct Health {
     pub node_id: String,
 }
 
-/// The response of `GET /readyz`.
+/// The response of `GET /readyz` and `GET /startupz`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Readiness {
     /// Whether this node accepts reads and writes.

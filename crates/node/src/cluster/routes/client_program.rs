@@ -18,6 +18,7 @@ use crate::http::app::App;
 use crate::http::documented_problems::OfClientProgram;
 use crate::http::error::ApiError;
 use crate::http::extract::{Query, any_text, matches_none, parameters};
+use crate::http::scopes::Need;
 
 parameters! {
     pub(super) struct Wanted in Query {
@@ -29,7 +30,8 @@ parameters! {
 
 /// Download the command line
 ///
-/// The program that this node runs, so that client and cluster match. Any API token may download it. It runs on the node's operating system
+/// The program that this node runs, so that client and cluster match. Any scope but `projections:read` and `projections:write` opens it.
+/// It runs on the node's operating system
 /// and processor, with the node's C library or a newer one.
 #[utoipa::path(
     get,
@@ -54,7 +56,7 @@ pub(super) async fn get_client(
     State(overview): State<Arc<Overview>>,
     head: Parts,
 ) -> Result<Response, ApiError> {
-    app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
+    app.identify(&head.headers, Need::DOWNLOAD_CLIENT)?;
     let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");
     if let Some(wanted) = wanted.system.as_deref().map(normalized).filter(|wanted| *wanted != system) {

@@ -1,5 +1,6 @@
 //! `GET /events`: the events of the ledger, in order, from any node.
 
+use crate::http::scopes::Scope;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -355,7 +356,7 @@ fn stream_of(reader: Reader, headers: &HeaderMap) -> Result<Response, ApiError> 
     if reader.ledger()?.disk_hangs() {
         return Err(disk_hangs());
     }
-    let revoked = reader.app.access.revoked(headers);
+    let revoked = reader.app.access.revoked(headers, Scope::Read.into());
     let follower = Follower {
         _permit: reader.app.requests.limits.event_streams.acquire_as(&reader.caller)?,
         heartbeat: Instant::now(),

@@ -51,7 +51,7 @@ pub(super) async fn get_cluster(
         cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
         trouble: trouble(&app),
         peer: here.map(|here| here.peer),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: overview.settings.version.clone(),
         ledger: app
             .ledger
             .as_ref()

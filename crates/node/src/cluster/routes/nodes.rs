@@ -1,6 +1,7 @@
 //! `GET /nodes`: the part of the cluster's state that every reader may see.
 
 use axum::response::Response;
+use http::request::Parts;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
@@ -9,24 +10,24 @@ use super::members::member;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, ProjectionReader};
+use crate::http::extract::NoQuery;
 use crate::http::probes;
 use crate::http::response::cacheable_json;
 
 /// List the nodes
 ///
-/// Which nodes there are, where they are, and how current this node's data is. Unlike `GET /cluster`, this needs only the scope `read`.
+/// Which nodes there are, where they are, and how current this node's data is. Unlike `GET /cluster`, this needs only the scope `read` or
+/// `projections:read`.
 #[utoipa::path(
     get,
     path = "/nodes",
     tag = "overview",
     responses((status = 200, description = "This node, and the other members.", body = NodeList), OfListing),
 )]
-pub(super) async fn list_nodes(
-    app: App,
-    ProjectionReader(caller): ProjectionReader,
-    _: NoQuery,
-) -> Result<Response, ApiError> {
+pub(super) async fn list_nodes(app: App, head: Parts) -> Result<Response, ApiError> {
+    // Unlike a `ProjectionReader`, this is served while the node waits for its cluster.
+    let caller = app.authorize_projections(&head.headers)?;
+    NoQuery::of(&head.uri)?;
     let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, .. }| NodeSummary {
         node_id,
         region,

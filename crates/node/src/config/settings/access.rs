@@ -13,7 +13,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "LIST",
         default: "",
         meaning: "The API tokens of clients, at most 256. Each is `tenant:secret`, `tenant:secret:scopes` or \
-                  `tenant:secret:scopes:name`, separated by commas. Scopes are `read`, `write`, `admin`, `backup` and `metrics`, joined by `+`; the default \
+                  `tenant:secret:scopes:name`, separated by commas. Scopes are `read`, `write`, `admin`, `backup`, `metrics`, \
+                  `projections:read` and `projections:write`, joined by `+`; the default \
                   is `read+write`. The ledger records the name as the author of a change; the default is the name of the tenant. A \
                   secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. Two tokens cannot have \
                   the same secret. In the file, `[[tokens]]` tables with `tenant`, `secret`, `scopes` and `name` do the same.",

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use plimsoll_cluster::cluster::Bootstrap;
 use plimsoll_domain::id::{ClusterName, Region};
 
 use crate::config::Setting;
 use crate::settings::rules::{entries, host_and_port, number, path, socket_address};
-use crate::settings::{SEED, SEEDS_MAX};
+use crate::settings::{BOOTSTRAP, SEED, SEEDS_MAX};
 
 pub(crate) const SETTINGS: &[Setting] = &[
     Setting {
@@ -46,6 +47,20 @@ pub(crate) const SETTINGS: &[Setting] = &[
         set: |config, text| {
             config.seed = entries(text).map(host_and_port).collect::<Result<Vec<_>, _>>()?;
             if config.seed.len() > SEEDS_MAX { Err(format!("must be at most {SEEDS_MAX}")) } else { Ok(()) }
+        },
+    },
+    Setting {
+        key: BOOTSTRAP,
+        value: "BOOL",
+        default: "true",
+        meaning: "Whether an empty node that finds no cluster at its seeds may begin one. With `false` it waits until it has the data of a \
+                  member that is ready, and answers 503 meanwhile. A node that has been in a cluster starts either way. Use `false` \
+                  everywhere but for the first start of the first nodes. It needs `seed` and `peer_listen`.",
+        has_flag: true,
+        set: |config, text| {
+            let is_allowed = text.parse().map_err(|_| "must be true or false")?;
+            config.validation.bootstrap = if is_allowed { Bootstrap::Allowed } else { Bootstrap::Never };
+            Ok(())
         },
     },
     Setting {

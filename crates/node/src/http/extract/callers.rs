@@ -7,6 +7,7 @@ use plimsoll_domain::id::TenantId;
 use crate::http::access::{Caller, Scope};
 use crate::http::error::ApiError;
 use crate::http::mounted::Mounted;
+use crate::http::scopes::Need;
 
 /// A caller who may read projections, which can be open to clients without a token.
 pub(crate) struct ProjectionReader(pub(crate) Caller);
@@ -15,7 +16,22 @@ impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for ProjectionRead
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        app.authorize_projections(&head.headers).map(Self)
+        let caller = app.authorize_projections(&head.headers)?;
+        app.require_cluster()?;
+        Ok(Self(caller))
+    }
+}
+
+/// A caller who may also read retired artifacts, which `anon_projections` does not open.
+pub(crate) struct RetirementReader(pub(crate) TenantId);
+
+impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for RetirementReader {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
+        let caller = app.authorize(&head.headers, Need::READ_PROJECTIONS)?;
+        app.require_cluster()?;
+        Ok(Self(caller.tenant))
     }
 }
 

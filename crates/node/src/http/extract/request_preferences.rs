@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-
+use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
 use tokio::time::Instant;
 
@@ -67,16 +67,17 @@ pub(crate) fn preferred_wait(headers: &HeaderMap) -> Option<Wait> {
     Some(Wait { seconds })
 }
 
-/// How many members' disks a write is to reach before the answer; 1 where the header is not sent.
-pub(crate) fn acknowledgements(headers: &HeaderMap) -> Result<u32, ApiError> {
+/// Where a write has to be on disk before the answer: `2` members, or `regions=2`. Without the header, this node is enough.
+pub(crate) fn wanted_ack(headers: &HeaderMap) -> Result<Ack, ApiError> {
     let mut lines = headers.get_all(&PLIMSOLL_ACK).iter();
-    let Some(line) = lines.next() else { return Ok(1) };
-    let digits = line.to_str().ok().filter(|text| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()));
-    let number = digits.and_then(|digits| digits.parse().ok());
-    match (number, lines.next()) {
-        (Some(number), None) => Ok(number),
-        _ => Err(ApiError::bad_request("plimsoll-ack", "must be one number of members")),
-    }
+    let Some(line) = lines.next() else { return Ok(Ack::Members(1)) };
+    let number = |digits: &str| digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()));
+    let ack = line.to_str().ok().and_then(|text| match text.split_once('=') {
+        None => number(text).map(Ack::Members),
+        Some((unit, digits)) => number(digits).filter(|_| unit.eq_ignore_ascii_case("regions")).map(Ack::Regions),
+    });
+    let rule = "must be one number of members, such as 2, or of regions, such as regions=2";
+    ack.filter(|_| lines.next().is_none()).ok_or_else(|| ApiError::bad_request("plimsoll-ack", rule))
 }
 
 /// Whether a refused line of a batch holds back what follows of its artifact.
@@ -173,12 +174,14 @@ mod tests {
     }
 
     #[test]
-    fn the_ack_header_must_be_a_single_unsigned_number() {
-        for (lines, expected) in [(vec![], Some(1)), (vec!["0"], Some(0)), (vec!["3"], Some(3))] {
-            assert_eq!(acknowledgements(&headers(&PLIMSOLL_ACK, &lines)).ok(), expected, "{lines:?}");
+    fn the_ack_header_is_one_number_of_members_or_of_regions() {
+        for (lines, expected) in
+            [(vec![], Ack::Members(1)), (vec!["0"], Ack::Members(0)), (vec!["regions=3"], Ack::Regions(3))]
+        {
+            assert_eq!(wanted_ack(&headers(&PLIMSOLL_ACK, &lines)).unwrap(), expected, "{lines:?}");
         }
         for lines in [vec![""], vec!["-1"], vec!["+1"], vec!["all"], vec!["4294967296"], vec!["1", "1"]] {
-            assert!(acknowledgements(&headers(&PLIMSOLL_ACK, &lines)).is_err(), "{lines:?}");
+            assert!(wanted_ack(&headers(&PLIMSOLL_ACK, &lines)).is_err(), "{lines:?}");
         }
     }
 }

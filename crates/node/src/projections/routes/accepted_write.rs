@@ -1,10 +1,11 @@
 //! The response to a write, and the wait for the replicas that `Plimsoll-Ack` asks for.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::projection::acknowledging::Awaiting;
-use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
+use plimsoll_cluster::projection::acknowledging::{Ack, Awaiting};
+use plimsoll_domain::id::{ArtifactId, TransitionId};
 use plimsoll_domain::projection::FactKey;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::Accepted;
@@ -38,81 +39,109 @@ fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
     error
 }
 
+/// What a client has written.
+#[derive(Clone, Copy)]
+pub(super) enum Written {
+    Transition,
+    Retirement,
+}
+
+/// The wait of one request for the disks of other members. While it exists, followers acknowledge this node's feed without delay.
+pub(super) struct Replication {
+    plane: Arc<ProjectionPlane>,
+    ack: Ack,
+    written: Written,
+    _awaiting: Option<Awaiting>,
+}
+
 /// Whether acknowledgements of this node's feed can confirm enough replicas, at one moment.
 #[derive(Clone, Copy)]
 pub(super) struct FeedAcks {
-    wanted: u32,
+    ack: Ack,
     has_enough: bool,
 }
 
 impl FeedAcks {
-    /// They can if enough members for `wanted` replicas follow the feed directly.
-    pub(super) fn now(plane: &ProjectionPlane, wanted: u32) -> Self {
-        let has_enough = plane.app.cluster.as_ref().is_none_or(|cluster| wanted <= cluster.acknowledging_members());
-        Self { wanted, has_enough }
-    }
-
     /// Whether they confirm this write, which needs to be stamped here.
     pub(super) const fn of(self, accepted: &Accepted) -> bool {
-        self.wanted <= 1 || (self.has_enough && accepted.is_changed)
+        self.ack.is_local() || (self.has_enough && accepted.is_changed)
     }
 }
 
-/// Says, before writing, that other members' disks are waited for.
-pub(super) fn awaiting(plane: &ProjectionPlane, wanted: u32) -> Option<Awaiting> {
-    plane.app.cluster.as_ref().filter(|_| wanted > 1).map(|cluster| cluster.awaiting())
-}
+impl Replication {
+    /// Call this before the write.
+    pub(super) fn begin(plane: &Arc<ProjectionPlane>, ack: Ack, written: Written) -> Self {
+        let _awaiting = plane.app.cluster.as_ref().filter(|_| !ack.is_local()).map(Cluster::awaiting);
+        Self { plane: Arc::clone(plane), ack, written, _awaiting }
+    }
 
-/// Waits until `wanted` members, this one among them, have everything that this node has stamped.
-pub(super) async fn replicated(plane: &ProjectionPlane, wanted: u32) -> Result<(), ApiError> {
-    let Some((cluster, patience)) = replicas(plane, wanted)? else { return Ok(()) };
-    enough(cluster.replicated(wanted, patience).await, wanted, cluster)
-}
-
-/// Waits until `wanted` members, this one among them, have each of some transitions that are here, wherever they were stamped. There is an
-/// outcome for each.
-pub(super) async fn transitions_replicated(
-    plane: &ProjectionPlane,
-    tenant: &TenantId,
-    transitions: &[&TransitionId],
-    wanted: u32,
-) -> Vec<Result<(), ApiError>> {
-    match replicas(plane, wanted) {
-        Ok(Some((cluster, patience))) => {
-            let keys: Vec<_> = transitions.iter().map(|id| FactKey::of_transition(tenant, id)).collect();
-            match cluster.replicated_facts(&keys, wanted, patience).await {
-                Ok(counts) => counts.into_iter().map(|members| enough(members, wanted, cluster)).collect(),
-                Err(error) => vec![Err(error.into()); transitions.len()],
-            }
+    /// The feed can confirm a write if enough members or regions follow it directly.
+    pub(super) fn feed_acks(&self) -> FeedAcks {
+        let has_followers = |cluster: &Cluster| self.ack.wanted() <= cluster.ack_followers(self.ack);
+        FeedAcks {
+            ack: self.ack,
+            has_enough: self.ack.is_local() || self.plane.app.cluster.as_ref().is_none_or(has_followers),
         }
-        Ok(None) => vec![Ok(()); transitions.len()],
-        Err(error) => vec![Err(error); transitions.len()],
     }
-}
 
-/// The cluster to wait for, and the timeout; `None` if this node alone is enough.
-fn replicas(plane: &ProjectionPlane, wanted: u32) -> Result<Option<(&Cluster, Duration)>, ApiError> {
-    match &plane.app.cluster {
-        _ if wanted <= 1 => Ok(None),
-        None => Err(under_replicated(1, wanted, 1)),
-        // The cluster is too small, so waiting is useless.
-        Some(cluster) if cluster.size() < wanted => Ok(Some((cluster, Duration::ZERO))),
-        Some(cluster) => Ok(Some((cluster, plane.settings.ack_timeout))),
+    /// Waits for the replicas of a single write, which is stored under `key`.
+    pub(super) async fn of_write(&self, accepted: &Accepted, key: impl FnOnce() -> FactKey) -> Result<(), ApiError> {
+        if self.feed_acks().of(accepted) {
+            self.of_feed().await
+        } else {
+            self.of_facts(&[key()]).await.into_iter().collect()
+        }
     }
-}
 
-fn enough(members: u32, wanted: u32, cluster: &Cluster) -> Result<(), ApiError> {
-    if members >= wanted { Ok(()) } else { Err(under_replicated(members, wanted, cluster.size())) }
-}
+    /// Waits for the replicas of everything that this node has stamped.
+    pub(super) async fn of_feed(&self) -> Result<(), ApiError> {
+        let Some((cluster, patience)) = self.replicas()? else { return Ok(()) };
+        self.enough(cluster.replicated(self.ack, patience).await, cluster)
+    }
 
-fn under_replicated(members: u32, wanted: u32, size: u32) -> ApiError {
-    ApiError::new(
-        Kind::UnderReplicated,
-        format!(
-            "the transition is accepted, and is on the disks of {members} of the {wanted} requested members so far; \
-             the cluster has {size}"
-        ),
-    )
+    /// Waits for the replicas of some facts that are here, wherever they were stamped. There is an outcome for each.
+    pub(super) async fn of_facts(&self, keys: &[FactKey]) -> Vec<Result<(), ApiError>> {
+        match self.replicas() {
+            Ok(Some((cluster, patience))) => match cluster.replicated_facts(keys, self.ack, patience).await {
+                Ok(counts) => counts.into_iter().map(|count| self.enough(count, cluster)).collect(),
+                Err(error) => vec![Err(error.into()); keys.len()],
+            },
+            Ok(None) => vec![Ok(()); keys.len()],
+            Err(error) => vec![Err(error); keys.len()],
+        }
+    }
+
+    /// The cluster to wait for, and the timeout; `None` if this node alone is enough.
+    fn replicas(&self) -> Result<Option<(&Cluster, Duration)>, ApiError> {
+        match &self.plane.app.cluster {
+            _ if self.ack.is_local() => Ok(None),
+            None => Err(self.under_replicated(1, 1)),
+            // The cluster is too small, so waiting is useless.
+            Some(cluster) if cluster.ack_capacity(self.ack) < self.ack.wanted() => Ok(Some((cluster, Duration::ZERO))),
+            Some(cluster) => Ok(Some((cluster, self.plane.settings.ack_timeout))),
+        }
+    }
+
+    fn enough(&self, count: u32, cluster: &Cluster) -> Result<(), ApiError> {
+        if count >= self.ack.wanted() {
+            Ok(())
+        } else {
+            Err(self.under_replicated(count, cluster.ack_capacity(self.ack)))
+        }
+    }
+
+    fn under_replicated(&self, count: u32, capacity: u32) -> ApiError {
+        let written = match self.written {
+            Written::Transition => "transition",
+            Written::Retirement => "retirement",
+        };
+        let disks = match self.ack {
+            Ack::Members(wanted) => format!("the disks of {count} of the {wanted} requested members"),
+            Ack::Regions(wanted) => format!("disks in {count} of the {wanted} requested regions"),
+        };
+        let detail = format!("the {written} is accepted, and is on {disks} so far; the cluster has {capacity}");
+        ApiError::new(Kind::UnderReplicated, detail)
+    }
 }
 
 /// The status of an accepted write.

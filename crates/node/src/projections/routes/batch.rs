@@ -36,8 +36,9 @@ use crate::http::body_memory::BodyReservation;
 use crate::http::concurrency_limits::Permit;
 use crate::http::documented_problems::OfBatch;
 use crate::http::error::ApiError;
-use crate::http::extract::{MediaType, NoQuery, acknowledgements, check_media_type, keeps_order, unreadable};
+use crate::http::extract::{MediaType, NoQuery, check_media_type, keeps_order, unreadable, wanted_ack};
 use crate::http::read_ahead::read_ahead;
+use crate::http::scopes::Need;
 use crate::projections::plane::ProjectionPlane;
 
 /// A line as it was read.
@@ -53,7 +54,7 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
 ///
 /// The body is NDJSON with one transition a line, and can have any length. The response is NDJSON with one `BatchLine` a line, in the same
 /// order: the result that a single request would have. An invalid line does not affect the others; empty lines are skipped. A line can have
-/// up to 1 MiB. Read the response while you send. If the client stalls or the node stops, a line reports that and the response ends: send
+/// up to 1 MiB. Read the response while you send. If the client stalls, its token expires or the node stops, a line reports that and the response ends: send
 /// all lines without a result again. The response also ends after lines that were rejected because of the rate limit of the tenant, for
 /// which they wait up to 60 seconds, or because the node accepts no writes.
 #[utoipa::path(
@@ -61,8 +62,8 @@ const GROUPS_IN_FLIGHT_MAX: usize = 3;
     path = "/projections/transitions/batch",
     tag = "transitions",
     params(
-        ("Plimsoll-Ack" = Option<u32>, Header, minimum = 0, description = "The number of members that must have each transition on disk \
-            before its result. The default is 1."),
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where each transition must be on disk before its result: at `2` members, or in `regions=2`. The default is this node."),
         ("Plimsoll-Keep-Order" = Option<bool>, Header, description = "After a rejected line, reject later lines of the same artifact as \
             `held-back`, so that all of them can be sent again in order. A line with an invalid field holds back nothing."),
     ),
@@ -79,9 +80,9 @@ pub(super) async fn post_batch(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (head, body) = read_ahead(&plane.app, request).await.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers)?;
+    let (tenant, author) = plane.authorize_write(&head.headers, Need::POST_TRANSITIONS)?;
     NoQuery::of(&head.uri)?;
-    let acknowledgements = acknowledgements(&head.headers)?;
+    let ack = wanted_ack(&head.headers)?;
     let series = if keeps_order(&head.headers)? { Series::in_order() } else { Series::default() };
     refuse_conditions(&head.headers)?;
     check_media_type(&head.headers, MediaType::Ndjson)?;
@@ -93,9 +94,10 @@ pub(super) async fn post_batch(
         sending: None,
         in_flight: VecDeque::new(),
         stopping: plane.app.stopping.clone(),
+        revoked: Box::pin(plane.app.access.revoked(&head.headers, Need::POST_TRANSITIONS)),
         _permit: plane.app.requests.limits.batches.acquire_for(&tenant)?,
         _room: room,
-        sender: GroupSender::new(plane, (tenant, author), acknowledgements, series),
+        sender: GroupSender::new(plane, (tenant, author), ack, series),
     };
     // A body that does not begin to arrive has an answer of its own, with a status of its own.
     batch.await_lines().await?;
@@ -120,6 +122,8 @@ struct Batch {
     /// The groups at the writer, oldest first.
     in_flight: VecDeque<Pending<Answers>>,
     stopping: watch::Receiver<bool>,
+    /// Ends when the token does. It is not polled once the intake is closed.
+    revoked: Pending<ApiError>,
     sender: GroupSender,
     _permit: Permit,
     _room: BodyReservation,
@@ -159,6 +163,7 @@ impl Batch {
             tokio::select! {
                 biased;
                 () = stopped(&mut stopping), if is_open => self.close(Some(ApiError::stopping())),
+                refusal = &mut self.revoked, if is_open => self.close(Some(refusal)),
                 answers = ready(in_flight), if has_answers_to_come => {
                     self.in_flight.pop_front();
                     if answers.is_refused_as_a_whole {

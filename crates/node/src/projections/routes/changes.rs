@@ -6,6 +6,7 @@
 //! pass over a block which is none, and its `id` with it. One more follows the last change of a burst, once all members have promised its
 //! time: with that position, no other member repeats the burst.
 
+use crate::http::scopes::Need;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -93,7 +94,7 @@ pub(super) async fn get_changes(
     if let Some(failure) = app.projections.failure() {
         return Err(ReadError::Failed(failure).into());
     }
-    let revoked = app.access.revoked(&headers);
+    let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let follower = Follower {
         prefix: prefix.unwrap_or_default(),
         reader,

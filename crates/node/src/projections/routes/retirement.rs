@@ -6,19 +6,21 @@ use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
+use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
-use plimsoll_domain::projection::Expectation;
+use plimsoll_domain::projection::{Expectation, FactKey};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::Retirement;
 use plimsoll_wire::http::v1::{self, RetirementPage};
 
-use super::accepted_write;
+use super::accepted_write::{self, Replication, Written};
 use super::artifact_path::ArtifactPath;
-use crate::http::access::Caller;
+use crate::http::access::{Caller, Scope};
 use crate::http::app::App;
 use crate::http::documented_problems::{OfListing, OfRetirement};
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, Query, TenantReader, expectation, parameters, path, time};
+use crate::http::extract::{NoQuery, Query, RetirementReader, expectation, parameters, path, time, wanted_ack};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::cacheable_json;
 use crate::projections::plane::ProjectionPlane;
@@ -27,6 +29,8 @@ use crate::projections::plane::ProjectionPlane;
 ///
 /// A tombstone hides all transitions that happened before it, even if they arrive later. A later transition brings the artifact back. Each request adds
 /// another tombstone: send `If-Match` if a retry must not retire newer transitions.
+///
+/// An artifact that is already retired gets 404. With `Plimsoll-Ack`, that response also waits until the retirement is on enough disks.
 #[utoipa::path(
     delete,
     path = "/projections/{artifact_id}",
@@ -35,6 +39,8 @@ use crate::projections::plane::ProjectionPlane;
         ArtifactPath,
         ("If-Match" = Option<String>, Header, pattern = "^(\\*|(W/)?\"[!#-~]*\"( *, *(W/)?\"[!#-~]*\")*)$",
             description = "Retire the artifact only if it has one of these versions on this node, each in double quotes."),
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the retirement must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
     ),
     responses((status = 204, description = "The artifact is retired, and the tombstone is on the disk of this node."), OfRetirement),
 )]
@@ -43,18 +49,35 @@ pub(super) async fn delete_projection(
     head: Parts,
 ) -> Result<StatusCode, ApiError> {
     let read = read(&plane, &head).inspect_err(|error| plane.writes.refused(&error.problem))?;
-    let ((tenant, author), artifact, expectation) = read;
+    let Intent { tenant, author, artifact, expectation, ack } = read;
+    let replication = Replication::begin(&plane, ack, Written::Retirement);
+    let key = || FactKey::of_tombstone(&tenant, &artifact);
     plane.clock_checked().await;
-    let outcome = plane.app.projections.retire(&tenant, artifact, expectation, plane.storable(&author)).await;
-    accepted_write::count_outcome(&plane, outcome)?;
+    let outcome = plane.app.projections.retire(&tenant, artifact.clone(), expectation, plane.storable(&author)).await;
+    // A client that repeats a retirement after a 504 takes the 404 for a success.
+    let may_be_repeat = !ack.is_local() && matches!(outcome, Err(WriteError::NotProjected));
+    if may_be_repeat && plane.app.projections.retirement(&tenant, &artifact).await?.is_some() {
+        replication.of_facts(&[key()]).await.into_iter().collect::<Result<(), _>>()?;
+    }
+    let accepted = accepted_write::count_outcome(&plane, outcome)?;
+    replication.of_write(&accepted, key).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn read(plane: &ProjectionPlane, head: &Parts) -> Result<((TenantId, Author), ArtifactId, Expectation), ApiError> {
-    let writer = plane.authorize_write(&head.headers)?;
-    let ArtifactPath { artifact_id } = path(head)?;
+/// A request that was read, and may be put to the store.
+struct Intent {
+    tenant: TenantId,
+    author: Author,
+    artifact: ArtifactId,
+    expectation: Expectation,
+    ack: Ack,
+}
+
+fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {
+    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write.into())?;
+    let ArtifactPath { artifact_id: artifact } = path(head)?;
     NoQuery::of(&head.uri)?;
-    Ok((writer, artifact_id, expectation(&head.headers)?))
+    Ok(Intent { tenant, author, artifact, expectation: expectation(&head.headers)?, ack: wanted_ack(&head.headers)? })
 }
 
 parameters! {
@@ -81,7 +104,7 @@ parameters! {
 )]
 pub(super) async fn list_retirements(
     app: App,
-    TenantReader(tenant): TenantReader,
+    RetirementReader(tenant): RetirementReader,
     Query((Filters { since, author }, paging)): Query<(Filters, Paging)>,
 ) -> Result<Response, ApiError> {
     let after = paging.after(List::Retirements, |name| ArtifactId::parse(name).ok())?;

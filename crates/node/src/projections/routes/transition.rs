@@ -5,15 +5,19 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
+use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::projection::FactKey;
 use plimsoll_store::projection::Post;
 use plimsoll_wire::http::v1::{Accepted, NewTransition};
 
-use super::{accepted_write, submitting};
+use super::accepted_write::{self, Replication, Written};
+use super::submitting;
 use crate::http::documented_problems::OfTransition;
 use crate::http::error::ApiError;
-use crate::http::extract::{NoQuery, acknowledgements, expectation, read_whole, submission};
+use crate::http::extract::{NoQuery, expectation, read_whole, submission, wanted_ack};
 use crate::http::response::{entity_tag, json};
+use crate::http::scopes::Need;
 use crate::projections::plane::ProjectionPlane;
 
 /// Post a transition
@@ -36,8 +40,8 @@ use crate::projections::plane::ProjectionPlane;
             description = "Accept only if the artifact has one of these versions on this node, each in double quotes, or exists here, for `*`."),
         ("If-None-Match" = Option<String>, Header, pattern = "^\\*$",
             description = "Only `*` is supported: accept only if this node does not have the artifact."),
-        ("Plimsoll-Ack" = Option<u32>, Header, minimum = 0,
-            description = "The number of members that must have the transition on disk before the response. The default is 1."),
+        ("Plimsoll-Ack" = Option<String>, Header, pattern = "^(regions=)?[0-9]{1,9}$",
+            description = "Where the transition must be on disk before the response: at `2` members, or in `regions=2`. The default is this node."),
     ),
     request_body(content = NewTransition, content_type = "application/json", description = "At most 1 MiB."),
     responses(
@@ -53,19 +57,14 @@ pub(super) async fn post_transition(
     request: Request,
 ) -> Result<Response, ApiError> {
     let read = read(&plane, request).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
-    let Intent { tenant, acknowledgements, post } = read;
+    let Intent { tenant, ack, post } = read;
     let artifact = post.submission.transition.artifact.clone();
     let transition = post.submission.transition.id.clone();
-    let _awaiting = accepted_write::awaiting(&plane, acknowledgements);
+    let replication = Replication::begin(&plane, ack, Written::Transition);
     let outcome =
         submitting::submit(&plane, &tenant, post).await.inspect_err(|error| plane.writes.refused(&error.problem))?;
     let accepted = accepted_write::count_outcome(&plane, outcome)?;
-    if accepted_write::FeedAcks::now(&plane, acknowledgements).of(&accepted) {
-        accepted_write::replicated(&plane, acknowledgements).await?;
-    } else {
-        let waited = accepted_write::transitions_replicated(&plane, &tenant, &[&transition], acknowledgements).await;
-        waited.into_iter().collect::<Result<(), _>>()?;
-    }
+    replication.of_write(&accepted, || FactKey::of_transition(&tenant, &transition)).await?;
     let body = accepted_write::body(&artifact, &transition, &accepted);
     let entity_tag = entity_tag(&body.committed_version);
     let status = StatusCode::from_u16(accepted_write::status(&accepted)).expect("200 and 201 are statuses");
@@ -75,17 +74,17 @@ pub(super) async fn post_transition(
 /// A request that was read, and may be put to the store.
 struct Intent {
     tenant: TenantId,
-    acknowledgements: u32,
+    ack: Ack,
     post: Post,
 }
 
 async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers)?;
+    let (tenant, author) = plane.authorize_write(&head.headers, Need::POST_TRANSITIONS)?;
     NoQuery::of(&head.uri)?;
-    let acknowledgements = acknowledgements(&head.headers)?;
+    let ack = wanted_ack(&head.headers)?;
     let expectation = expectation(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    Ok(Intent { tenant, acknowledgements, post: Post { submission, expectation, author: plane.storable(&author) } })
+    Ok(Intent { tenant, ack, post: Post { submission, expectation, author: plane.storable(&author) } })
 }

@@ -33,7 +33,7 @@ pub struct ClusterStatus {
     /// Its address for other nodes; `null` for a single node.
     #[schema(required = true)]
     pub peer: Option<String>,
-    /// The version of its software.
+    /// The version of its software, with the commit if the build knows it: `0.1.5+8ca6af44`.
     pub version: String,
     /// The state of the ledger on this node; omitted if the node does not take part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,7 +62,7 @@ pub struct ClusterMember {
     pub http: String,
     /// Its address for other nodes: host and port.
     pub peer: String,
-    /// The version of its software.
+    /// The version of its software, with the commit if the build knows it: `0.1.5+8ca6af44`.
     pub version: String,
     /// Whether this node is connected to it.
     pub connected: bool,

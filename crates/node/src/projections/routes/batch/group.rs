@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use plimsoll_cluster::projection::acknowledging::Awaiting;
+use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_domain::id::{ArtifactId, Author, TenantId, TransitionId};
-use plimsoll_domain::projection::{Expectation, Transition};
+use plimsoll_domain::projection::{Expectation, FactKey, Transition};
 use plimsoll_store::Accepted;
 use plimsoll_store::error::WriteError;
 use plimsoll_store::projection::{Enqueued, Outcome, Post, Series};
@@ -20,7 +20,7 @@ use plimsoll_wire::http::v1::{BatchBody, BatchLine};
 use super::Line;
 use crate::http::error::ApiError;
 use crate::projections::plane::ProjectionPlane;
-use crate::projections::routes::accepted_write::{self, FeedAcks};
+use crate::projections::routes::accepted_write::{self, FeedAcks, Replication, Written};
 use crate::projections::routes::submitting;
 
 /// How long the next line waits for the tenant's rate before it and what follows are refused.
@@ -35,8 +35,7 @@ pub(super) struct GroupSender {
     plane: Arc<ProjectionPlane>,
     tenant: TenantId,
     author: Author,
-    acknowledgements: u32,
-    _awaiting: Option<Arc<Awaiting>>,
+    replication: Arc<Replication>,
     series: Series,
 }
 
@@ -83,11 +82,11 @@ impl GroupSender {
     pub(super) fn new(
         plane: Arc<ProjectionPlane>,
         (tenant, author): (TenantId, Author),
-        acknowledgements: u32,
+        ack: Ack,
         series: Series,
     ) -> Self {
-        let _awaiting = accepted_write::awaiting(&plane, acknowledgements).map(Arc::new);
-        Self { plane, tenant, author, acknowledgements, _awaiting, series }
+        let replication = Arc::new(Replication::begin(&plane, ack, Written::Transition));
+        Self { plane, tenant, author, replication, series }
     }
 
     /// Enqueues as many lines as the rate limit allows, at least one; waits for that, and for room at the writer. If it is cancelled,
@@ -162,11 +161,11 @@ impl Waiting {
             Fate::Enqueued(enqueued) => (enqueued.outcomes().await.into_iter(), None),
             Fate::Refused(error) => (Vec::new().into_iter(), Some(error)),
         };
-        let feed = FeedAcks::now(&sender.plane, sender.acknowledgements);
+        let feed = sender.replication.feed_acks();
         let by_feed = |outcome: &Outcome| outcome.as_ref().is_ok_and(|accepted| feed.of(accepted));
         let has_accepted = outcomes.as_slice().iter().any(by_feed);
         let replicated = match has_accepted {
-            true => accepted_write::replicated(&sender.plane, sender.acknowledgements).await,
+            true => sender.replication.of_feed().await,
             false => Ok(()),
         };
         let mut text = Vec::with_capacity(self.lines.len() * ANSWER_BYTES);
@@ -227,14 +226,14 @@ async fn under_replicated(
     outcomes: &[Outcome],
 ) -> BTreeMap<usize, ApiError> {
     let is_untold = |(_, _, outcome): &(_, _, &Outcome)| outcome.as_ref().is_ok_and(|accepted| !feed.of(accepted));
-    let (places, transitions): (Vec<usize>, Vec<&TransitionId>) =
-        decided(lines, outcomes).filter(is_untold).map(|(place, line, _)| (place, &line.transition)).unzip();
-    if transitions.is_empty() {
+    let key = |line: &Remembered| FactKey::of_transition(&sender.tenant, &line.transition);
+    let (places, keys): (Vec<usize>, Vec<FactKey>) =
+        decided(lines, outcomes).filter(is_untold).map(|(place, line, _)| (place, key(line))).unzip();
+    if keys.is_empty() {
         return BTreeMap::new();
     }
-    let waited =
-        accepted_write::transitions_replicated(&sender.plane, &sender.tenant, &transitions, sender.acknowledgements);
-    places.into_iter().zip(waited.await).filter_map(|(place, waited)| Some((place, waited.err()?))).collect()
+    let waited = sender.replication.of_facts(&keys).await;
+    places.into_iter().zip(waited).filter_map(|(place, waited)| Some((place, waited.err()?))).collect()
 }
 
 /// Asks the members about the lines that were refused for a ref that is not known here, all at once. Returns what is to be

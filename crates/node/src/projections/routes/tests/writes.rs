@@ -93,6 +93,31 @@ async fn an_ack_above_the_cluster_size_gets_504_and_the_write_is_kept() {
 }
 
 #[tokio::test]
+async fn a_node_alone_says_at_once_that_it_has_only_one_region() {
+    let node = Node::new();
+    let posting = |id: &str, ack: &str| post(&transition_of("a", id, "s")).header("plimsoll-ack", ack);
+    assert_eq!(node.send(posting("t-1", "regions=1")).await.status, 201);
+    for ack in ["regions", "regions=", "regions=+2", "regions=two", "zones=2", "2,regions=2"] {
+        assert_eq!(
+            node.send(posting("t-2", ack)).await.problem("bad-request").as_deref(),
+            Some("plimsoll-ack"),
+            "{ack}"
+        );
+    }
+    let short = node.send(posting("t-2", "Regions=2")).await;
+    assert!(short.text("detail").ends_with("in 1 of the 2 requested regions so far; the cluster has 1"), "{short:?}");
+
+    // The repeat must not get the 404 that tells a client that it is done.
+    let retiring = |path: &str| Call::new(Method::DELETE, path).header("plimsoll-ack", "regions=2");
+    for _ in 0..2 {
+        let short = node.send(retiring("/projections/a")).await;
+        assert!(short.status == 504 && short.text("detail").starts_with("the retirement is accepted"), "{short:?}");
+    }
+    assert_eq!(node.send(get("/projections/a")).await.status, 404);
+    assert_eq!(node.send(retiring("/projections/never-posted")).await.status, 404);
+}
+
+#[tokio::test]
 async fn a_malformed_post_is_refused_with_its_specific_problem() {
     let node = Node::new();
     let good = transition_of("a", "t", "s");

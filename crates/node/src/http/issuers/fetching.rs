@@ -1,0 +1,158 @@
+//! Fetches the keys of each issuer, and keeps them in the store: a region that is cut off still accepts tokens after a restart.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{HeaderValue, Method, header};
+use plimsoll_dial::https::Https;
+use plimsoll_store::projection::{NOTE_BYTES_MAX, Projections};
+use serde::Deserialize;
+use tokio::time::timeout;
+
+use super::Issuers;
+use super::issuer::Issuer;
+use super::keys::KeySet;
+use super::options::{IssuerOptions, KeySource, secure_url};
+use crate::http::remote_server::{Dialer, Keep, Url};
+use crate::http::secret::Secret;
+use crate::tasks::supervisor::Supervisor;
+
+/// A key that the issuer has withdrawn is accepted for up to this long.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(15);
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Loads the stored keys, and starts a task for each issuer. Without a dialer, as in a drill, each fetch fails.
+pub(crate) fn start(issuers: &Issuers, supervisor: &mut Supervisor, store: &Projections, dialer: Option<&Dialer>) {
+    for issuer in &issuers.all {
+        let fetcher = Fetcher { issuer: Arc::clone(issuer), store: store.clone(), dialer: dialer.cloned() };
+        if let Some(keys) = fetcher.stored().and_then(|document| KeySet::parse(&document).ok()) {
+            issuer.set_keys(keys);
+        }
+        supervisor.spawn("issuers", fetcher, Fetcher::run);
+    }
+}
+
+#[derive(Clone)]
+struct Fetcher {
+    issuer: Arc<Issuer>,
+    store: Projections,
+    dialer: Option<Dialer>,
+}
+
+impl Fetcher {
+    async fn run(self) {
+        let url = &self.issuer.options.url;
+        loop {
+            self.issuer.begin_fetch();
+            let fetched = self.refresh().await;
+            self.issuer.end_fetch(fetched.is_err());
+            if let Err(error) = &fetched {
+                tracing::warn!(
+                    issuer = url,
+                    error,
+                    kept = self.issuer.key_count(),
+                    "cannot fetch the keys of an issuer"
+                );
+            }
+            // After the timeout, the next fetch is due without a token that asks for it.
+            let _ = timeout(if fetched.is_ok() { REFRESH_INTERVAL } else { RETRY_INTERVAL }, self.issuer.asked()).await;
+        }
+    }
+
+    /// After a failure the node keeps the keys that it has.
+    async fn refresh(&self) -> Result<(), String> {
+        let options = &self.issuer.options;
+        let document = fetch(options, self.dialer.as_ref().ok_or("this node calls no other server")?).await?;
+        if self.issuer.set_keys(KeySet::parse(&document)?) {
+            tracing::info!(issuer = options.url, keys = self.issuer.key_count(), "the keys of an issuer have changed");
+        }
+        if self.stored().is_none_or(|stored| stored != document)
+            && let Err(error) = self.store.set_notes(vec![(&self.note(), document.into())]).await
+        {
+            tracing::warn!(issuer = options.url, %error, "cannot store the keys of an issuer");
+        }
+        Ok(())
+    }
+
+    /// The name under which the JWK set is stored, as the issuer has sent it.
+    fn note(&self) -> String {
+        format!("issuer-keys {}", self.issuer.options.url)
+    }
+
+    fn stored(&self) -> Option<Vec<u8>> {
+        self.store.note(&self.note()).ok().flatten()
+    }
+}
+
+/// Returns the JWK set. The files are read anew each time, as Kubernetes replaces them.
+async fn fetch(options: &IssuerOptions, dialer: &Dialer) -> Result<Bytes, String> {
+    let https = options.ca_file.as_deref().map(Https::of_the_file).transpose();
+    let https = https.map_err(|error| format!("ca_file: cannot read certificates: {error}"))?;
+    let client = Client {
+        dialer: https.map_or_else(|| dialer.clone(), |https| dialer.trusting(https)),
+        authorization: options.token_file.as_deref().map(authorization).transpose()?,
+    };
+    let keys_url = match &options.keys {
+        KeySource::Direct(url) => url.clone(),
+        KeySource::Discovery(url) => {
+            client.discover(url, &options.url).await.map_err(|error| format!("the discovery document: {error}"))?
+        }
+    };
+    client.get(&keys_url).await.map_err(|error| format!("the keys at {}: {error}", keys_url.server().0))
+}
+
+fn authorization(token_file: &Path) -> Result<HeaderValue, String> {
+    let token = Secret::read(token_file).map_err(|error| format!("token_file: cannot use the file: {error}"))?;
+    let mut value = HeaderValue::try_from(format!("Bearer {}", token.reveal())).expect("a secret is printable ASCII");
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+struct Client {
+    dialer: Dialer,
+    authorization: Option<HeaderValue>,
+}
+
+impl Client {
+    /// Returns the URL of the keys (OpenID Connect Discovery 1.0).
+    async fn discover(&self, url: &Url, expected_issuer: &str) -> Result<Url, String> {
+        #[derive(Deserialize)]
+        struct Discovery {
+            issuer: String,
+            jwks_uri: String,
+        }
+        let document = serde_json::from_slice(&self.get(url).await?);
+        let Discovery { issuer, jwks_uri } = document.map_err(|_| "it is no JSON with `issuer` and `jwks_uri`")?;
+        if issuer != expected_issuer {
+            return Err(format!("it names the issuer {issuer:?}, and `url` must be exactly that"));
+        }
+        let keys_url = secure_url(&jwks_uri).map_err(|rule| format!("jwks_uri: {rule}"))?;
+        if url.is_https() && !keys_url.is_https() {
+            Err("jwks_uri: must be an https:// URL".to_owned())
+        } else {
+            Ok(keys_url)
+        }
+    }
+
+    async fn get(&self, url: &Url) -> Result<Bytes, String> {
+        let mut request = url.request(Method::GET).header(header::ACCEPT, "application/json, application/jwk-set+json");
+        if let Some(authorization) = &self.authorization {
+            request = request.header(header::AUTHORIZATION, authorization);
+        }
+        let exchange =
+            async { self.dialer.open(url).await?.send(request.body(Bytes::new())?, Keep::UpTo(NOTE_BYTES_MAX)).await };
+        let answer = exchange.await.map_err(|error| error.to_string())?;
+        match answer.status.as_u16() {
+            200 => Ok(answer.body),
+            401 | 403 => Err(format!("the server has answered {}: check `token_file`", answer.status)),
+            300..=399 => Err(format!(
+                "the server has answered {}, and redirects are not followed: set `keys_url`",
+                answer.status
+            )),
+            _ => Err(format!("the server has answered {}", answer.status)),
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! `[[issuers]]` of the configuration file, and the rules that give a token its rights.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::Actor;
+use serde_json::Value as Json;
+use toml::Value as Toml;
+
+use super::refusal::Refusal;
+use crate::http::remote_server::Url;
+use crate::http::scopes::{Grant, Scopes};
+use crate::settings::fields::{self, Fields};
+use crate::settings::rules::path;
+
+/// The key of the list in the file.
+pub(crate) const KEY: &str = "issuers";
+
+const ISSUERS_MAX: usize = 32;
+const RULES_MAX: usize = 1_024;
+const URL_BYTES_MAX: usize = 512;
+
+/// The most bytes of an author in the ledger. A longer claim is cut, and ends in `…`.
+const AUTHOR_BYTES_MAX: usize = 64;
+
+/// All tokens that pass the checks have the same values in these claims, so they tell nobody apart.
+const COMMON_CLAIMS: [&str; 2] = ["iss", "aud"];
+
+/// The payload of a JWT.
+pub(super) type Claims = serde_json::Map<String, Json>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct IssuerOptions {
+    /// The claim `iss` of its tokens.
+    pub(super) url: String,
+    pub(super) audience: String,
+    pub(super) keys: KeySource,
+    pub(super) ca_file: Option<PathBuf>,
+    /// Has the bearer token with which the keys are fetched.
+    pub(super) token_file: Option<PathBuf>,
+    pub(crate) rules: Vec<Rule>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum KeySource {
+    /// The URL of a document that names the URL of the keys.
+    Discovery(Url),
+    Direct(Url),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Rule {
+    /// A token has to meet all of them.
+    conditions: Vec<Condition>,
+    pub(crate) tenant: TenantId,
+    pub(crate) scopes: Scopes,
+    author: Author,
+}
+
+/// A claim and its value, such as `["kubernetes.io", "namespace"]` and `ci`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Condition {
+    path: Vec<String>,
+    value: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Author {
+    Name(Actor),
+    Claim(String),
+}
+
+impl IssuerOptions {
+    /// The rights that the first matching rule gives.
+    pub(super) fn grant(&self, claims: &Claims) -> Result<Grant, Refusal> {
+        let matches = |rule: &&Rule| rule.conditions.iter().all(|condition| condition.is_met(claims));
+        let Some(rule) = self.rules.iter().find(matches) else {
+            let subject = claims.get("sub").and_then(text_of).unwrap_or_default();
+            return Err(Refusal::NoRule { issuer: self.url.clone(), subject });
+        };
+        let actor = match &rule.author {
+            Author::Name(name) => name.clone(),
+            Author::Claim(claim) => {
+                claims.get(claim).and_then(actor).ok_or_else(|| Refusal::NoAuthor(claim.clone()))?
+            }
+        };
+        Ok(Grant { tenant: rule.tenant.clone(), actor, scopes: rule.scopes })
+    }
+
+    /// Warnings about rules that are valid, but hardly do what was meant.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let has_star = |rule: &Rule| rule.conditions.iter().any(|condition| condition.value.contains('*'));
+        (1..).zip(&self.rules).filter(move |(_, rule)| has_star(rule)).map(|(place, _)| {
+            format!(
+                "rule {place} of the issuer {} has a `*`, which is no wildcard: claims are compared exactly",
+                self.url
+            )
+        })
+    }
+}
+
+impl Condition {
+    /// A claim that is a list, such as `groups`, has to contain the value.
+    fn is_met(&self, claims: &Claims) -> bool {
+        let Some((first, rest)) = self.path.split_first() else { return false };
+        let claim = claims.get(first).and_then(|claim| rest.iter().try_fold(claim, |claim, key| claim.get(key)));
+        let is_equal = |claim: &Json| text_of(claim).is_some_and(|text| text == self.value);
+        claim.is_some_and(|claim| claim.as_array().map_or_else(|| is_equal(claim), |items| items.iter().any(is_equal)))
+    }
+}
+
+/// Values are compared as text, because issuers differ in their types: GitLab sends `"ref_protected": "true"`.
+fn text_of(claim: &Json) -> Option<String> {
+    match claim {
+        Json::String(text) => Some(text.clone()),
+        Json::Bool(_) | Json::Number(_) => Some(claim.to_string()),
+        Json::Null | Json::Array(_) | Json::Object(_) => None,
+    }
+}
+
+fn actor(claim: &Json) -> Option<Actor> {
+    let mut name = text_of(claim)?;
+    if name.len() > AUTHOR_BYTES_MAX {
+        name.truncate(name.floor_char_boundary(AUTHOR_BYTES_MAX - '…'.len_utf8()));
+        name.push('…');
+    }
+    Actor::parse(name).ok()
+}
+
+/// Reads `[[issuers]]`.
+pub(crate) fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, String> {
+    let issuers = fields::each("issuer", fields::tables(list, ISSUERS_MAX)?, issuer)?;
+    for (place, issuer) in issuers.iter().enumerate() {
+        if let Some(before) = issuers[..place].iter().position(|other| other.url == issuer.url) {
+            return Err(format!(
+                "issuers {} and {} must not have the same url: put all rules into one",
+                before + 1,
+                place + 1
+            ));
+        }
+    }
+    Ok(issuers)
+}
+
+fn issuer(table: &Toml) -> Result<IssuerOptions, String> {
+    let fields = Fields::new(table, &["url", "audience", "keys_url", "ca_file", "token_file", "rules"])?;
+    let url = fields.required_text("url", short_text)?;
+    let keys = match fields.text("keys_url", secure_url)? {
+        Some(keys_url) => KeySource::Direct(keys_url),
+        None => {
+            let discovery = format!("{}/.well-known/openid-configuration", url.trim_end_matches('/'));
+            KeySource::Discovery(secure_url(&discovery).map_err(|rule| format!("url: {rule}"))?)
+        }
+    };
+    let audience = fields.required_text("audience", short_text)?;
+    let rules = fields::each("rule", fields.tables("rules", RULES_MAX)?, rule)?;
+    if rules.is_empty() {
+        return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".to_owned());
+    }
+    let (ca_file, token_file) = (fields.text("ca_file", path)?, fields.text("token_file", path)?);
+    Ok(IssuerOptions { url, audience, keys, ca_file, token_file, rules })
+}
+
+fn short_text(text: &str) -> Result<String, String> {
+    let is_valid = (1..=URL_BYTES_MAX).contains(&text.len()) && text.trim() == text && !text.contains(char::is_control);
+    if is_valid {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("must have 1 to {URL_BYTES_MAX} bytes, without spaces around them"))
+    }
+}
+
+/// Whoever can change the keys on their way can sign any token.
+pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
+    let is_loopback = |host: &str| {
+        host == "localhost"
+            || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    };
+    let url = Url::parse(text).ok().filter(|url| url.is_https() || is_loopback(url.server().0));
+    url.ok_or("must be an https:// URL; http:// is allowed only for a loopback address")
+}
+
+fn rule(table: &Toml) -> Result<Rule, String> {
+    let fields = Fields::new(table, &["claims", "tenant", "scopes", "author", "author_claim"])?;
+    let conditions = fields.value("claims", |claims| match claims {
+        Toml::Table(_) => conditions(&[], claims),
+        _ => Err(r#"must be a table, such as { repository = "acme/web" }"#.to_owned()),
+    })?;
+    let conditions = conditions.unwrap_or_default();
+    if conditions.iter().all(|condition| COMMON_CLAIMS.contains(&condition.path[0].as_str())) {
+        return Err(
+            "claims: must name a claim other than iss and aud, or everybody with a token of this issuer gets in"
+                .to_owned(),
+        );
+    }
+    let scopes = fields.value("scopes", |list| {
+        let names = fields::texts(list, 1.., |name| Some(name.to_owned()));
+        let rule = "must be a list of read, write, admin, backup, metrics, projections:read and projections:write";
+        names.and_then(|names| names.join("+").parse().ok()).ok_or(rule)
+    })?;
+    let author = match (fields.text("author", Actor::parse)?, fields.text("author_claim", short_text)?) {
+        (Some(_), Some(_)) => return Err("author, author_claim: set only one of them".to_owned()),
+        (Some(name), None) => Author::Name(name),
+        (None, claim) => Author::Claim(claim.unwrap_or_else(|| "sub".to_owned())),
+    };
+    let tenant = fields.required_text("tenant", TenantId::parse)?;
+    Ok(Rule { conditions, tenant, scopes: scopes.ok_or("scopes: must be set")?, author })
+}
+
+/// A table stands for a claim that is an object, and gives a condition for each of its values.
+fn conditions(path: &[String], value: &Toml) -> Result<Vec<Condition>, String> {
+    let condition = |value: String| Ok(vec![Condition { path: path.to_vec(), value }]);
+    match value {
+        Toml::String(text) => condition(text.clone()),
+        Toml::Integer(number) => condition(number.to_string()),
+        Toml::Boolean(truth) => condition(truth.to_string()),
+        Toml::Table(table) => {
+            let nested =
+                table.iter().map(|(key, value)| conditions(&[path, std::slice::from_ref(key)].concat(), value));
+            Ok(nested.collect::<Result<Vec<_>, _>>()?.concat())
+        }
+        Toml::Array(_) | Toml::Float(_) | Toml::Datetime(_) => Err(format!(
+            "{}: must be a text, a whole number, true or false; write a rule for each value",
+            path.join(".")
+        )),
+    }
+}

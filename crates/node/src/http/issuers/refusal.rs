@@ -1,0 +1,51 @@
+//! Why a token that is no API token is refused. No message has the token, or its signature.
+
+use plimsoll_domain::timestamp::UnixNanos;
+use thiserror::Error;
+
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub(crate) enum Refusal {
+    /// It is no JWT either.
+    #[error("this node does not know the token")]
+    Unknown,
+    #[error("the token is longer than {0} bytes")]
+    TooLong(usize),
+    #[error("the token is no valid JWT, or needs an extension that this node does not know")]
+    Malformed,
+    #[error("the token's claim `{0}` is missing or malformed")]
+    Claim(&'static str),
+    #[error("this node does not trust the token's issuer, {}", quoted(.0))]
+    Issuer(String),
+    #[error(
+        "the token's header is malformed, or its algorithm is not one of RS256 to RS512, PS256 to PS512, ES256, ES384 and EdDSA"
+    )]
+    Algorithm,
+    #[error(
+        "the issuer {0} has no key that fits the token's signature. This node fetches the keys once a minute at most"
+    )]
+    Key(String),
+    #[error("this node is fetching the keys of the issuer {0}")]
+    KeysPending(String),
+    #[error("this node lacks the token's key, and cannot fetch the keys of the issuer {0}")]
+    KeysUnavailable(String),
+    #[error("the token's signature is wrong")]
+    Signature,
+    #[error("the token is for another audience: its claim `aud` must have {0:?}")]
+    Audience(String),
+    #[error("the token has expired at {:.19}Z; at this node it is {:.19}Z", at.to_text(), now.to_text())]
+    Expired { at: UnixNanos, now: UnixNanos },
+    #[error("the token is not valid before {:.19}Z; at this node it is {:.19}Z", until.to_text(), now.to_text())]
+    NotYetValid { until: UnixNanos, now: UnixNanos },
+    #[error(
+        "the token is valid, but no rule of the issuer {issuer} matches its claims; its `sub` is {}",
+        quoted(subject)
+    )]
+    NoRule { issuer: String, subject: String },
+    #[error("the token is valid, but lacks a name in the claim `{0}`, from which its rule takes the author")]
+    NoAuthor(String),
+}
+
+/// A claim, of a length that suits a message.
+fn quoted(claim: &str) -> String {
+    format!("{:?}", &claim[..claim.floor_char_boundary(256)])
+}

@@ -1,0 +1,77 @@
+//! Each route of the OpenAPI description, with each scope, as an API token and as a JWT.
+
+use tokio::time::timeout;
+
+use super::*;
+use crate::routes::openapi_json;
+
+const SCOPES: [&str; 7] = ["read", "write", "admin", "backup", "metrics", "projections:read", "projections:write"];
+
+/// The scopes that open a route, as the manual has them.
+fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
+    match (method, path.split('/').nth(1).unwrap()) {
+        ("DELETE", "projection" | "projections") => &["write"],
+        ("POST", "projections") if path != "/projections/cursors" => &["write", "projections:write"],
+        (_, "projection" | "projections" | "conflicts" | "statuses" | "retirements" | "nodes") => {
+            &["read", "projections:read"]
+        }
+        (_, "client") => &SCOPES[..5],
+        (_, "metrics") => &["metrics"],
+        (_, "backup") => &["backup"],
+        (_, "cluster") => &["admin"],
+        ("DELETE", _) if path == "/packages/{id}" => &["admin"],
+        ("PUT", _) if path == "/validation/queues/{queue}" => &["admin"],
+        ("GET", _) => &["read"],
+        _ => &["write"],
+    }
+}
+
+/// Probes need no token, and webhooks have signatures.
+fn routes_with_tokens() -> Vec<(String, String)> {
+    let description: Value = serde_json::from_str(&openapi_json()).unwrap();
+    let paths = description["paths"].as_object().unwrap().iter();
+    let paths = paths.filter(|(path, _)| !path.ends_with('z') && !path.starts_with("/webhooks/"));
+    let routes = paths
+        .flat_map(|(path, item)| item.as_object().unwrap().keys().map(|method| (method.to_uppercase(), path.clone())));
+    routes.collect()
+}
+
+fn example_of(path: &str) -> String {
+    let query = if path.split('/').nth(1) == Some("projection") { "?artifact_id=1" } else { "" };
+    Vec::from_iter(path.split('/').map(|segment| if segment.starts_with('{') { "1" } else { segment })).join("/")
+        + query
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_route_is_open_to_its_scopes_only_with_both_kinds_of_token() {
+    let key = Key::new("one");
+    let secret = |scope: &str| format!("secret-{}", scope.replace(':', "-"));
+    let rule = |scope| format!("[[rules]]\nclaims = {{ sub = '{scope}' }}\ntenant = 'acme'\nscopes = ['{scope}']\n");
+    let api_tokens = SCOPES.map(|scope| format!("acme:{}:{scope}", secret(scope)));
+    let node = Node::with(&Server::with(&[key.jwk()]), &SCOPES.map(rule).concat(), &api_tokens);
+    let status = async |method: &str, path: &str, token: &str| {
+        let request = node.begin(Request::builder().method(method).uri(example_of(path)), token, Body::empty());
+        timeout(Duration::from_secs(5), request).await.unwrap().status().as_u16()
+    };
+    let routes = routes_with_tokens();
+    assert!(routes.len() > 90, "{routes:?}");
+    let mut wrong = Vec::new();
+    for (method, path) in routes {
+        let mut tokens = vec![
+            ("an unknown secret", "unknown".to_owned(), Some(401)),
+            ("an expired JWT", key.token(&json!({"sub": opened_by(&method, &path)[0], "exp": NOW})), Some(401)),
+            ("a JWT without a rule", key.token(&json!({"sub": "nobody"})), Some(403)),
+        ];
+        for scope in SCOPES {
+            let refusal = (!opened_by(&method, &path).contains(&scope)).then_some(403);
+            tokens.extend([(scope, secret(scope), refusal), (scope, key.token(&json!({"sub": scope})), refusal)]);
+        }
+        for (name, token, refusal) in tokens {
+            let found = status(&method, &path, &token).await;
+            if Some(found).filter(|found| matches!(found, 401 | 403)) != refusal {
+                wrong.push(format!("{method} {path} with {name}: {found}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}

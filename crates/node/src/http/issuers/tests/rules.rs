@@ -1,0 +1,95 @@
+//! From claims to a tenant, scopes and an author.
+
+use super::*;
+
+const HEAD: &str = "url = 'https://id.example'\naudience = 'plimsoll'\n";
+
+fn rule(claims: &str, more: &str) -> String {
+    format!("[[rules]]\nclaims = {claims}\ntenant = 'acme'\nscopes = ['read']\n{more}\n")
+}
+
+/// The author that the rules give, or the refusal.
+fn author(rules: &str, claims: &Value) -> Result<String, String> {
+    let grant = parse(&format!("{HEAD}{rules}")).unwrap()[0].grant(claims.as_object().unwrap());
+    grant.map(|grant| grant.actor.to_string()).map_err(|refusal| refusal.to_string())
+}
+
+#[test]
+fn a_rule_matches_if_all_its_claims_are_exactly_equal() {
+    let claims = json!({
+        "sub": "s", "repository": "acme/web", "ref_protected": "true", "project_id": "20", "runner_id": 7, "verified": true,
+        "groups": ["dev", "ops"], "kubernetes.io": {"namespace": "ci", "serviceaccount": {"name": "smugglr"}}, "environment": null,
+    });
+    let matching = [
+        "{ repository = 'acme/web', sub = 's' }",
+        "{ ref_protected = true, project_id = 20, runner_id = '7', verified = 'true' }",
+        "{ groups = 'ops' }",
+        "{ 'kubernetes.io' = { namespace = 'ci', serviceaccount.name = 'smugglr' } }",
+    ];
+    let others = [
+        "{ repository = 'acme/web', sub = 'other' }",
+        "{ repository = 'acme' }",
+        "{ repository = 'Acme/Web' }",
+        "{ repository = 'acme/*' }",
+        "{ groups = 'op' }",
+        "{ environment = 'null' }",
+        "{ missing = '' }",
+        "{ namespace = 'ci' }",
+        "{ 'kubernetes.io' = 'ci' }",
+        "{ repository.name = 'acme/web' }",
+    ];
+    for conditions in matching {
+        assert_eq!(author(&rule(conditions, ""), &claims).as_deref(), Ok("s"), "{conditions}");
+    }
+    for conditions in others {
+        assert!(author(&rule(conditions, ""), &claims).unwrap_err().contains("no rule"), "{conditions}");
+    }
+}
+
+#[test]
+fn the_first_matching_rule_gives_the_author_and_a_long_one_is_cut() {
+    let rules =
+        rule("{ ref = 'main' }", "author = 'release'") + &rule("{ repository = 'web' }", "author_claim = 'actor'");
+    let of = |claims: Value| author(&rules, &claims);
+    assert_eq!(of(json!({"ref": "main", "repository": "web", "actor": "bot"})).unwrap(), "release");
+    assert_eq!(of(json!({"repository": "web", "actor": "bot"})).unwrap(), "bot");
+    assert_eq!(of(json!({"repository": "web", "actor": "é".repeat(40)})).unwrap(), "é".repeat(30) + "…");
+    for actor in [Value::Null, json!(""), json!("two\nlines")] {
+        assert!(of(json!({"repository": "web", "actor": actor})).unwrap_err().contains("`actor`"));
+    }
+}
+
+#[test]
+fn a_rule_that_would_let_everybody_in_is_refused() {
+    for claims in
+        ["", "claims = {}", "claims = { aud = 'plimsoll', iss = 'https://id.example' }", "claims = { sub = {} }"]
+    {
+        let error = parse(&format!("{HEAD}[[rules]]\n{claims}\ntenant = 'acme'\nscopes = ['read']")).unwrap_err();
+        assert!(error.starts_with("issuer 1: rule 1: claims: must name a claim"), "{error}");
+    }
+}
+
+#[test]
+fn a_wrong_setting_is_refused_by_its_name() {
+    let good = rule("{ sub = 'ci' }", "");
+    let cases = [
+        (format!("url = 'https://id.example'\n{good}"), "audience: must be set"),
+        (format!("url = 'http://id.example'\naudience = 'a'\n{good}"), "url: must be an https:// URL"),
+        (format!("{HEAD}keys_url = 'http://id.example/keys'\n{good}"), "keys_url: must be an https:// URL"),
+        (format!("{HEAD}jwks_uri = 'x'\n{good}"), "the key \"jwks_uri\" is unknown"),
+        (HEAD.to_owned(), "rules: must have at least one"),
+        (format!("{HEAD}{}", rule("{ ref = ['a', 'b'] }", "")), "claims: ref: must be a text"),
+        (format!("{HEAD}{}", rule("'sub'", "")), "claims: must be a table"),
+        (format!("{HEAD}{}", rule("{ sub = 'ci' }", "author = 'a'\nauthor_claim = 'b'")), "set only one"),
+        (format!("{HEAD}{}", good.replace("'read'", "'projections'")), "scopes: must be a list of read,"),
+        (format!("{HEAD}{}", good.replace("scopes = ['read']", "")), "scopes: must be set"),
+    ];
+    for (text, words) in cases {
+        let error = parse(&text).unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+    let table = toml::Value::Table(format!("{HEAD}{good}").parse().unwrap());
+    assert!(options::parse(&vec![table.clone(), table].into()).unwrap_err().contains("same url"));
+    let starred = parse(&format!("{HEAD}{}", rule("{ sub = 'repo:acme/*' }", ""))).unwrap();
+    assert!(starred[0].warnings().next().unwrap().contains("no wildcard"));
+}

@@ -1,0 +1,81 @@
+//! JWTs at a real node.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{fs, thread};
+
+use plimsoll_tests::cli::{Background, command, finish, text};
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::issuer::Issuer;
+use plimsoll_tests::node::{Node, Start};
+use plimsoll_tests::trace::transition;
+
+fn start(folder: &Path, issuer: &Issuer, arguments: &[&str]) -> Node {
+    let config = folder.join("plimsoll.toml");
+    fs::write(&config, issuer.settings(&["projections:read", "projections:write"])).unwrap();
+    let start = Start::on(&folder.join("data")).log_to(&folder.join("log"));
+    start.arguments(&["--config", text(&config), "--log", "debug"]).arguments(arguments).start().unwrap()
+}
+
+fn status(node: &Node, method: &str, token: &str) -> u16 {
+    node.send(method, "/projections/spec", &[("authorization", &format!("Bearer {token}"))], &[]).status
+}
+
+#[test]
+fn a_node_that_restarts_without_its_issuer_still_accepts_tokens_and_logs_none() {
+    let (folder, issuer) = (tempfile::tempdir().unwrap(), Issuer::start());
+    let node = start(folder.path(), &issuer, &[]);
+    let (token, expired) = (issuer.token(3_600), issuer.token(0));
+    let authorization = format!("Bearer {token}");
+    let post = || node.post_with(&transition("spec", "t-1", "draft", &[]), &[("authorization", &authorization)]);
+    until("the post is accepted", || post().status == 201);
+    assert_eq!(node.get("/projections/spec/transitions").json()["items"][0]["author"], "ci");
+    node.kill();
+
+    issuer.shut_down();
+    let node = start(folder.path(), &issuer, &["--only", "projections"]);
+    assert_eq!([status(&node, "GET", &token), status(&node, "DELETE", &token)], [200, 403]);
+    assert_eq!(status(&node, "GET", &expired), 401);
+    let log = || fs::read_to_string(folder.path().join("log")).unwrap();
+    until("the log names the cause", || log().contains("cannot fetch the keys of an issuer"));
+    until("the status names the issuer", || node.get("/cluster").text.contains("cannot fetch the keys of the issuer"));
+    assert!(node.stop().success());
+    assert!(token.split('.').chain(expired.split('.')).all(|part| !log().contains(part)));
+}
+
+#[test]
+fn a_watch_goes_on_with_the_next_token_in_its_file() {
+    let (folder, issuer) = (tempfile::tempdir().unwrap(), Issuer::start());
+    let node = start(folder.path(), &issuer, &[]);
+    let (file, next) = (folder.path().join("token"), folder.path().join("next"));
+    let provide = |token: &str| fs::write(&next, token).and_then(|()| fs::rename(&next, &file)).unwrap();
+    let with_file = |arguments: &[&str]| {
+        let mut command = command(&node.url, arguments);
+        command.env_remove("PLIMSOLL_TOKEN").env("PLIMSOLL_TOKEN_FILE", &file);
+        command
+    };
+    let post = |id: &str| {
+        let run = finish(with_file(&["post", "-"]), &transition(id, id, "draft", &[]).to_string());
+        assert_eq!(run.code, 0, "{run:?}");
+    };
+    let first = issuer.token(10);
+    provide(&first);
+    let mut watch = Background::start(with_file(&["watch"]));
+    let is_watching = AtomicBool::new(false);
+    thread::scope(|scope| {
+        // On a slow machine the watch may start with the second token. Then it has nothing to survive.
+        scope.spawn(|| {
+            for number in (0..120).take_while(|_| !is_watching.load(Ordering::SeqCst)) {
+                thread::sleep(Duration::from_secs(1));
+                provide(&issuer.token(3_600));
+                post(&format!("before-{number}"));
+            }
+        });
+        assert!(watch.line().unwrap().contains("before"));
+        is_watching.store(true, Ordering::SeqCst);
+    });
+    until("the first token has expired", || status(&node, "GET", &first) == 401);
+    post("after");
+    assert!(std::iter::from_fn(|| watch.line()).any(|line| line.contains("after")));
+}
