@@ -32,6 +32,8 @@ pub(crate) struct Attempts {
     outcome: Outcome,
     attempt_order: AttemptOrder,
     is_pinned: bool,
+    /// Whether the node did not accept the token of the last attempt.
+    pub(crate) was_unauthenticated: bool,
     /// Replaces the client's retry policy.
     pub(crate) policy: Option<RetryPolicy>,
     /// Whether a node that is behind is a reason to try again.
@@ -47,6 +49,7 @@ impl Attempts {
             outcome: Outcome::NotApplied,
             attempt_order,
             is_pinned: false,
+            was_unauthenticated: false,
             policy: None,
             awaits_position: false,
         }
@@ -81,6 +84,8 @@ impl Attempts {
     }
 
     /// Counts a failed attempt, and chooses the next one within `reach`; `None` allows no retry. The endpoint's health is not updated.
+    ///
+    /// A token can expire on its way to the node. So a renewable one gets a second attempt at once, but never a third in a row.
     pub(crate) fn decide_next(
         &mut self,
         at: EndpointIndex,
@@ -89,6 +94,11 @@ impl Attempts {
         shared: &Shared,
     ) -> Next {
         self.failed += 1;
+        let may_have_expired = failure.cause.is_unauthenticated() && !self.was_unauthenticated;
+        self.was_unauthenticated = failure.cause.is_unauthenticated();
+        if may_have_expired && shared.pool.transport(at).renews_token() {
+            return Next::Attempt { at, after: Duration::ZERO };
+        }
         let Some(reach) = reach else { return Next::GiveUp };
         let situation = Situation {
             order: &shared.pool.order(),

@@ -12,6 +12,7 @@
 //! [`RecentWrites::pause_before`](crate::recent_writes::RecentWrites::pause_before).
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -25,8 +26,9 @@ use plimsoll_wire::problem::{Kind, Problem};
 use serde::Deserialize;
 use tokio::time::Instant;
 
+use crate::ack::Ack;
 use crate::attempts::{Attempts, Repeat};
-use crate::call::{Client, pause};
+use crate::call::{Call, Client, pause};
 use crate::error::{Cause, Error, Failure, TransportError, is_transient_status};
 use crate::lines::{Lines, unless_silent};
 use crate::recent_writes::DRIFT_MAX;
@@ -82,7 +84,8 @@ impl Client {
     /// differ, up to the default `max_drift`. Behind a load balancer, the batch goes to the node of that post within this time.
     ///
     /// # Errors
-    /// The whole batch was rejected, or the retries are exhausted. The error has the results so far.
+    /// The whole batch was rejected, the token has expired, a line is `under-replicated` for [`Client::with_ack`], or the retries are
+    /// exhausted. The error has the results so far.
     pub async fn post_batch(&self, lines: &[Bytes]) -> Result<Vec<BatchLine>, Box<BatchFailure>> {
         self.post_lines(lines, Gaps::Skipped).await
     }
@@ -116,6 +119,10 @@ impl Client {
                 progress.hold_back(lines);
             }
             progress.retain_retryable(lines);
+            if progress.open.len() < sent.len() {
+                // The node took this token, so a long batch can outlast any number of them.
+                attempts.was_unauthenticated = false;
+            }
             let failure = match result {
                 Ok(()) if progress.open.is_empty() => break,
                 Ok(()) => progress.open_problem(),
@@ -196,11 +203,10 @@ impl Client {
     }
 
     async fn open_batch(&self, route: &mut Route, body: Bytes, gaps: Gaps) -> Result<BatchAnswers, Failure> {
-        let mut headers = HeaderMap::new();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
-        headers.insert(ACCEPT, HeaderValue::from_static("application/x-ndjson, application/problem+json"));
-        // With it the node reads the body before it answers, as nginx needs.
-        headers.insert(CONTENT_LENGTH, body.len().into());
+        let mut headers = batch_headers(&body);
+        if let Some(ack) = self.ack() {
+            ack.add_to(&mut headers);
+        }
         if gaps == Gaps::HoldBack {
             headers.insert("plimsoll-keep-order", HeaderValue::from_static("true"));
         }
@@ -221,6 +227,22 @@ impl Client {
             }
         }
     }
+}
+
+fn batch_headers(body: &[u8]) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
+    headers.insert(ACCEPT, HeaderValue::from_static("application/x-ndjson, application/problem+json"));
+    // With it the node reads the body before it answers, as nginx needs.
+    headers.insert(CONTENT_LENGTH, body.len().into());
+    headers
+}
+
+/// An empty batch that only nodes from 0.1.5 on accept. Earlier ones would ignore `Plimsoll-Ack` on a retirement, and report success.
+pub(crate) fn ack_probe() -> Call {
+    let mut headers = batch_headers(&[]);
+    Ack::Regions(NonZeroU32::MIN).add_to(&mut headers);
+    Call { method: Method::POST, headers, ..Call::get(PATH.to_owned()) }
 }
 
 /// Whether an answer may have been lost in part or in whole.
@@ -277,6 +299,8 @@ impl BatchProgress {
         self.open.retain(|index| match &self.answers[*index] {
             None => true,
             answer if is_done(answer) => false,
+            // The line is stored already, so it keeps its place. As a result, it would pass for a rejected one.
+            Some(answer) if refusal(answer).and_then(Problem::known_kind) == Some(Kind::UnderReplicated) => true,
             Some(_) if is_safe_in_any_order(&lines[*index]) => true,
             Some(_) => !artifact_id(&lines[*index]).is_some_and(|artifact_id| {
                 last_accepted.get(artifact_id.as_str()).is_some_and(|accepted| accepted > index)
@@ -336,10 +360,10 @@ impl BatchProgress {
 }
 
 /// Whether a line was refused for a reason that may pass: then nothing after it must be taken before it. A full disk does
-/// not pass by itself, so it is not waited for; but the line is not refused for good either.
+/// not pass by itself, so it is not waited for; but the line is not refused for good either. The same holds for an expired token.
 fn may_be_taken_later(answer: &BatchLine) -> bool {
     let Some(problem) = refusal(answer) else { return false };
-    is_transient_status(answer.status) || problem.known_kind() == Some(Kind::DiskFull)
+    is_transient_status(answer.status) || matches!(problem.known_kind(), Some(Kind::DiskFull | Kind::Unauthenticated))
 }
 
 const fn refusal(answer: &BatchLine) -> Option<&Problem> {

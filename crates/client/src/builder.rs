@@ -1,14 +1,16 @@
 //! Configures and builds a client.
 
+use std::fmt::Display;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::HeaderValue;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use plimsoll_domain::split_mix::SplitMix64;
 
 use crate::call::Client;
 use crate::connect::{Connect, Connector, Tcp};
+use crate::credential::{Credential, Token};
 use crate::endpoint::Endpoint;
 use crate::endpoint_choice::ENDPOINTS_MAX;
 use crate::endpoint_pool::{EndpointPool, Observers, Switch};
@@ -23,7 +25,7 @@ const CONNECT_TIMEOUT_DEFAULT: Duration = Duration::from_secs(3);
 /// The configuration of a [`Client`]. Only the URLs have no default.
 pub struct Builder {
     urls: Vec<String>,
-    token: Option<String>,
+    token: Option<Token>,
     timeout: Duration,
     connect_timeout: Duration,
     retry: RetryPolicy,
@@ -60,10 +62,36 @@ impl Builder {
         }
     }
 
-    /// The API token, which is sent as `Authorization: Bearer`. The default is none.
+    /// The API token or the JWT, which is sent as `Authorization: Bearer`. The default is none.
     #[must_use]
     pub fn token(mut self, secret: impl Into<String>) -> Self {
-        self.token = Some(secret.into());
+        self.token = Some(Token::Fixed(secret.into()));
+        self
+    }
+
+    /// A function that returns the current token, for tokens that expire. It replaces [`Self::token`].
+    ///
+    /// It is called for each attempt of a request and each connection of a stream, also concurrently, so it should cache a token that is
+    /// costly to fetch. Streams and batches that a node ends at the expiry continue with the next token. A token can also expire on its
+    /// way: after `unauthenticated`, the request is sent once more, whatever the [retry policy](Self::retry).
+    ///
+    /// If the function fails, or takes more than half of the [timeout](Self::timeout), the attempt counts as a failed connection and is
+    /// retried: see [`Cause::lacks_token`](crate::Cause::lacks_token). The error has the text of the function's error, so keep secrets out
+    /// of that.
+    ///
+    /// ```no_run
+    /// let client = plimsoll_client::Client::builder("http://127.0.0.1:7171")
+    ///     .token_source(|| async { std::fs::read_to_string("/var/run/secrets/plimsoll/token") })
+    ///     .build();
+    /// ```
+    #[must_use]
+    pub fn token_source<Fetch, Reason>(mut self, source: impl Fn() -> Fetch + Send + Sync + 'static) -> Self
+    where
+        Fetch: Future<Output = Result<String, Reason>> + Send + 'static,
+        Reason: Display,
+    {
+        let source = move || source().map_err(|reason| format!("{reason:#}")).boxed();
+        self.token = Some(Token::Source(Arc::new(source)));
         self
     }
 
@@ -143,7 +171,7 @@ impl Builder {
             return Err(ConfigError::ZeroTimeout);
         }
         let endpoints = endpoints(&self.urls)?;
-        let authorization = self.token.as_deref().map(bearer).transpose()?;
+        let credential = Credential::new(self.token, self.timeout)?;
         let seed = self.seed.unwrap_or_else(|| RandomState::new().hash_one(()));
         let secured = endpoints.iter().find(|(_, endpoint)| endpoint.is_secured());
         let https = secured.map(|(url, _)| {
@@ -151,7 +179,7 @@ impl Builder {
         });
         let connector = Connector::new(self.connect, https.transpose()?, self.connect_timeout);
         let transport =
-            |(url, endpoint)| Arc::new(Transport::new(url, endpoint, connector.clone(), authorization.clone()));
+            |(url, endpoint)| Arc::new(Transport::new(url, endpoint, connector.clone(), credential.clone()));
         let transports = endpoints.into_iter().map(transport).collect();
         let pool = EndpointPool::new(transports, self.timeout, self.observers);
         Ok(Client::new(pool, self.timeout, self.retry, SplitMix64::new(seed), self.read_your_writes))
@@ -173,16 +201,6 @@ fn endpoints(urls: &[String]) -> Result<Vec<(&str, Endpoint)>, ConfigError> {
         endpoints.push((url, endpoint));
     }
     Ok(endpoints)
-}
-
-fn bearer(secret: &str) -> Result<HeaderValue, ConfigError> {
-    // RFC 6750, section 2.1: a token is visible ASCII without spaces.
-    if secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(ConfigError::InvalidToken);
-    }
-    let mut value = HeaderValue::try_from(format!("Bearer {secret}")).map_err(|_| ConfigError::InvalidToken)?;
-    value.set_sensitive(true);
-    Ok(value)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use crate::ack::Ack;
 use crate::attempts::{Attempts, Repeat};
 use crate::endpoint_choice::EndpointIndex;
 use crate::endpoint_pool::EndpointPool;
@@ -29,6 +30,7 @@ pub struct Client {
     affinity: Affinity,
     /// The position of the change feed that reads of projections wait for.
     position: Option<Arc<str>>,
+    ack: Option<Ack>,
 }
 
 pub(crate) struct Shared {
@@ -122,7 +124,7 @@ impl Client {
     ) -> Self {
         let recent_writes = Mutex::default();
         let shared = Arc::new(Shared { pool, timeout, retry, jitter, read_your_writes, recent_writes });
-        Self { shared, affinity: Affinity::Any, position: None }
+        Self { shared, affinity: Affinity::Any, position: None, ack: None }
     }
 
     pub(crate) fn with_position(&self, position: Option<Arc<str>>) -> Self {
@@ -131,6 +133,20 @@ impl Client {
 
     pub(crate) fn position(&self) -> Option<&str> {
         self.position.as_deref()
+    }
+
+    /// A clone whose posts, batches and retirements succeed only once they are on the disks that `ack` names. With `None`, the disk of the
+    /// node is enough. [`PostOptions::ack`](crate::PostOptions::ack) overrides it for one post.
+    ///
+    /// If the write does not get that far within the node's `ack_timeout_ms`, it fails with `under-replicated` and [`Outcome::Applied`]:
+    /// the node has it, and replication continues. That happens at once if the cluster is too small, and is never retried.
+    #[must_use]
+    pub fn with_ack(&self, ack: impl Into<Option<Ack>>) -> Self {
+        Self { ack: ack.into(), ..self.clone() }
+    }
+
+    pub(crate) const fn ack(&self) -> Option<Ack> {
+        self.ack
     }
 
     /// A client of those endpoints whose URLs `keep` keeps, with the same settings and connections. It has a memory of

@@ -253,6 +253,7 @@ async fn ask(transport: &Transport, path: &str) -> Result<StatusCode, Cause> {
 /// A cause with the reason behind it.
 fn in_full(cause: &Cause) -> String {
     match cause {
+        _ if cause.lacks_token() => cause.to_string(),
         Cause::Connect(source) | Cause::Dropped(source) => format!("{cause}: {source}"),
         _ => cause.to_string(),
     }

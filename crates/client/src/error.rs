@@ -124,8 +124,8 @@ pub enum Cause {
         /// The rule it breaks.
         rule: &'static str,
     },
-    /// No connection to the node. Nothing was sent; retry.
-    #[error("cannot connect to the node")]
+    /// No connection to the node, or [no token](Cause::lacks_token) for the request. Nothing was sent; retry.
+    #[error("{}", .0.why_unsent())]
     Connect(#[source] TransportError),
     /// No response in time. A write may have been applied: see [`Outcome::Unknown`].
     #[error("no response within {after:?}")]
@@ -180,6 +180,17 @@ impl Cause {
         }
     }
 
+    /// Whether the [token source](crate::Builder::token_source) has failed, and not the node.
+    #[must_use]
+    pub fn lacks_token(&self) -> bool {
+        matches!(self, Self::Connect(TransportError(reason)) if matches!(**reason, Reason::NoToken(_)))
+    }
+
+    /// Whether the node does not accept the token.
+    pub(crate) fn is_unauthenticated(&self) -> bool {
+        matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::Unauthenticated))
+    }
+
     /// Whether another node may do what this one cannot, although it will not pass here: its disk is full.
     pub(crate) fn may_pass_elsewhere(&self) -> bool {
         matches!(self, Self::Problem(problem) if problem.known_kind() == Some(Kind::DiskFull))
@@ -199,7 +210,8 @@ impl Cause {
     /// A full disk does not: the node serves reads.
     pub(crate) fn is_of_the_node(&self) -> bool {
         match self {
-            Self::Connect(_) | Self::Timeout { .. } | Self::Dropped(_) => true,
+            Self::Connect(_) => !self.lacks_token(),
+            Self::Timeout { .. } | Self::Dropped(_) => true,
             Self::UnexpectedAnswer { status, .. } => is_transient_status(status.as_u16()),
             Self::Problem(problem) => matches!(
                 problem.known_kind(),
@@ -280,6 +292,7 @@ enum Reason {
     Request(hyper_util::client::legacy::Error),
     Body(hyper::Error),
     Ended,
+    NoToken(String),
 }
 
 impl TransportError {
@@ -295,6 +308,18 @@ impl TransportError {
     pub(crate) fn ended() -> Self {
         Self(Box::new(Reason::Ended))
     }
+
+    /// The token source has failed.
+    pub(crate) fn no_token(reason: String) -> Self {
+        Self(Box::new(Reason::NoToken(reason)))
+    }
+
+    fn why_unsent(&self) -> String {
+        match &*self.0 {
+            Reason::NoToken(reason) => format!("cannot get a token: {reason}"),
+            _ => "cannot connect to the node".to_owned(),
+        }
+    }
 }
 
 impl fmt::Display for TransportError {
@@ -303,6 +328,7 @@ impl fmt::Display for TransportError {
             Reason::Request(error) => error,
             Reason::Body(error) => error,
             Reason::Ended => return formatter.write_str("the answer ended early"),
+            Reason::NoToken(reason) => return formatter.write_str(reason),
         };
         write!(formatter, "{reason}")?;
         while let Some(deeper) = reason.source() {

@@ -23,6 +23,8 @@
 //! A URL may be that of a load balancer. A retry that has to stay with its node, and a read that includes the client's own
 //! writes, find their node behind it. A [sticky](Client::sticky) client does that for all its requests.
 //!
+//! [`Client::with_ack`] makes writes wait for the disks of other members or regions. [`Builder::token_source`] is for tokens that expire.
+//!
 //! Requests about the cluster go to the node that the client uses at the moment: see [`Client::cluster`].
 //!
 //! For simulations, time comes from tokio, jitter from a seed, and connections from a [`Connect`]. Idempotency keys are
@@ -45,6 +47,7 @@
 
 #![deny(missing_docs)]
 
+mod ack;
 mod attempt_order;
 mod attempts;
 mod backup;
@@ -54,6 +57,7 @@ mod call;
 mod changes;
 mod cluster;
 mod connect;
+mod credential;
 mod directives;
 mod endpoint;
 mod endpoint_choice;
@@ -80,6 +84,7 @@ mod validation;
 mod versions;
 mod whereabouts;
 
+pub use ack::{Ack, InvalidAck};
 pub use backup::BackupPage;
 pub use batch::{BATCH_LINES_MAX, BatchFailure};
 pub use builder::Builder;

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::num::NonZeroU32;
 
 use http::StatusCode;
-use http::header::{HeaderName, IF_MATCH, IF_NONE_MATCH};
+use http::header::{IF_MATCH, IF_NONE_MATCH};
 use plimsoll_wire::http::v1::{Accepted, NewTransition, PostTransition};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
+use crate::ack::Ack;
 use crate::attempts::Repeat;
 use crate::call::{Answer, Call, Client, decode, unexpected};
 use crate::error::{Error, Outcome};
@@ -32,8 +33,8 @@ pub enum Precondition {
 pub struct PostOptions {
     /// The condition for the transition.
     pub precondition: Precondition,
-    /// The number of members that must have it on disk before the response: `Plimsoll-Ack`. The default is that of the
-    /// node.
+    /// The number of members that must have it on disk before the response: `Plimsoll-Ack`. The default is that of
+    /// [`Client::with_ack`], which can also count regions.
     pub ack: Option<NonZeroU32>,
 }
 
@@ -77,8 +78,8 @@ impl Client {
     /// effect.
     pub async fn post(&self, transition: &NewTransition, options: &PostOptions) -> Result<Posted, Error> {
         let mut call = Call::post_json(PATH, &self.after_own_writes(transition), Repeat::Idempotent);
-        if let Some(ack) = options.ack {
-            call.headers.insert(HeaderName::from_static("plimsoll-ack"), ack.get().into());
+        if let Some(ack) = options.ack.map(Ack::Members).or(self.ack()) {
+            ack.add_to(&mut call.headers);
         }
         match &options.precondition {
             Precondition::Always => {}

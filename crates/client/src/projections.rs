@@ -9,13 +9,15 @@ use plimsoll_wire::http::v1::{
     Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, ProjectionPage,
     Readiness, RetirementPage,
 };
-use plimsoll_wire::problem::Kind;
+use plimsoll_wire::problem::{Kind, Problem};
 
+use crate::ack::Ack;
 use crate::attempts::Repeat;
+use crate::batch::ack_probe;
 use crate::call::{Call, Client, decode, unexpected};
 use crate::endpoint::{projection_path, push_query};
 use crate::endpoint_choice::EndpointIndex;
-use crate::error::{Error, Outcome};
+use crate::error::{Cause, Error, Outcome};
 use crate::route::Route;
 use crate::transport::header_value;
 
@@ -238,6 +240,10 @@ impl Client {
     /// gone after an attempt of unknown outcome, it counts as retired. Another node, which may not have the first
     /// tombstone, gets the request only if the first attempt certainly did nothing.
     ///
+    /// With [`Client::with_ack`], only the response of the node counts as success: a retirement whose response was lost is
+    /// `under-replicated`. An additional round trip makes sure that the node waits for other disks. One before 0.1.5 would not, so the
+    /// request fails there with `bad-request`, and retires nothing.
+    ///
     /// # Errors
     /// `not-projected` if there is nothing to retire, `projection-moved` if the artifact has another version. With
     /// [`Outcome::Unknown`] the delete may have been applied: read the artifact before you delete again.
@@ -249,6 +255,11 @@ impl Client {
             call.headers.insert(IF_MATCH, value);
             call.repeat = Repeat::IdempotentHere;
         }
+        if let Some(ack) = self.ack() {
+            ack.add_to(&mut call.headers);
+        }
+        let needs_others = self.ack().is_some_and(Ack::needs_others);
+        call.demand = needs_others.then(|| Box::new(ack_probe()));
         let (route, result) = self.call_somewhere(&call).await;
         let error = match result {
             Ok(answer) if answer.status == StatusCode::NO_CONTENT => {
@@ -262,9 +273,18 @@ impl Client {
             && matches!(error.kind(), Some(Kind::NotProjected | Kind::ProjectionMoved));
         if is_ambiguous && self.is_retired(&route, artifact_id).await {
             self.shared().recent_writes().forget(artifact_id);
-            return Ok(());
+            return if needs_others { Err(self.unconfirmed(&route, error.attempts())) } else { Ok(()) };
+        }
+        if error.outcome() == Outcome::Applied {
+            self.shared().recent_writes().forget(artifact_id);
         }
         Err(error)
+    }
+
+    fn unconfirmed(&self, route: &Route, attempts: u32) -> Error {
+        let detail = "the retirement is accepted, but the response was lost: it is unknown which other disks have it";
+        let cause = Cause::Problem(Box::new(Problem::new(Kind::UnderReplicated, detail)));
+        Error::new(cause.into(), Outcome::Applied, attempts).at(self.shared().pool.url(route.at))
     }
 
     async fn is_retired(&self, route: &Route, artifact_id: &str) -> bool {

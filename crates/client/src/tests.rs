@@ -1,5 +1,6 @@
 //! The client against a node that answers by a script, in paused time.
 
+mod acks;
 mod balancer;
 mod batches;
 mod cluster;
@@ -8,6 +9,7 @@ mod feed;
 mod node;
 mod packages;
 mod session;
+mod tokens;
 mod validation;
 mod world;
 

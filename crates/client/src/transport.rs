@@ -18,6 +18,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use plimsoll_wire::problem::{Problem, ProblemDocument};
 
 use crate::connect::Connector;
+use crate::credential::Credential;
 use crate::endpoint::Endpoint;
 use crate::error::{Cause, Failure, TransportError};
 use crate::lines::unless_silent;
@@ -39,22 +40,27 @@ pub(crate) struct Transport {
     url: Arc<str>,
     endpoint: Endpoint,
     pool: Pool<Connector, Body>,
-    authorization: Option<HeaderValue>,
+    credential: Credential,
     node: Mutex<Option<HeaderValue>>,
 }
 
 impl Transport {
-    pub(crate) fn new(url: &str, endpoint: Endpoint, connector: Connector, authorization: Option<HeaderValue>) -> Self {
+    pub(crate) fn new(url: &str, endpoint: Endpoint, connector: Connector, credential: Credential) -> Self {
         let pool = Pool::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_CONNECTION_TIMEOUT)
             .build(connector);
-        Self { url: url.into(), endpoint, pool, authorization, node: Mutex::default() }
+        Self { url: url.into(), endpoint, pool, credential, node: Mutex::default() }
     }
 
     /// The endpoint's URL, as it was given.
     pub(crate) const fn url(&self) -> &Arc<str> {
         &self.url
+    }
+
+    /// Whether the next request may have another token than the last one.
+    pub(crate) const fn renews_token(&self) -> bool {
+        matches!(self.credential, Credential::Renewable { .. })
     }
 
     /// The node that answered the last request that was free to go to any, unless a request has failed since.
@@ -74,8 +80,8 @@ impl Transport {
         mut headers: HeaderMap,
         body: Body,
     ) -> Result<Response<Incoming>, Cause> {
-        if let Some(authorization) = &self.authorization {
-            headers.insert(AUTHORIZATION, authorization.clone());
+        if let Some(authorization) = self.credential.authorization().await? {
+            headers.insert(AUTHORIZATION, authorization);
         }
         self.dispatch(method, path, headers, body).await
     }

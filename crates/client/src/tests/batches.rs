@@ -9,19 +9,19 @@ use super::node::{self, Node, Reply};
 use super::{TIME, TOKEN};
 use crate::{BatchFailure, Cause, Outcome};
 
-const NDJSON: &str = "application/x-ndjson";
+pub(super) const NDJSON: &str = "application/x-ndjson";
 
-fn line(artifact_id: &str, transition_id: &str) -> Bytes {
+pub(super) fn line(artifact_id: &str, transition_id: &str) -> Bytes {
     let line = json!({"artifact_id": artifact_id, "transition_id": transition_id, "status": "s", "produced_refs": []});
     Bytes::from(line.to_string())
 }
 
-fn ok(artifact_id: &str, transition_id: &str) -> String {
+pub(super) fn ok(artifact_id: &str, transition_id: &str) -> String {
     let body = json!({"artifact_id": artifact_id, "transition_id": transition_id, "committed_version": TOKEN, "updated_at": TIME});
     format!("{}\n", json!({"status": 201, "body": body}))
 }
 
-fn refused(kind: Kind) -> String {
+pub(super) fn refused(kind: Kind) -> String {
     format!("{}\n", json!({"status": kind.status(), "body": Problem::new(kind, "as scripted")}))
 }
 
@@ -36,7 +36,7 @@ fn statuses(answers: &[BatchLine]) -> Vec<u16> {
     answers.iter().map(|answer| answer.status).collect()
 }
 
-fn body(lines: &[Bytes]) -> String {
+pub(super) fn body(lines: &[Bytes]) -> String {
     lines.iter().map(|line| format!("{}\n", std::str::from_utf8(line).unwrap())).collect()
 }
 

@@ -10,9 +10,9 @@ use super::node::{Node, Reply};
 use super::world::World;
 use crate::{Cause, Changes, Error};
 
-const EVENTS: &str = "text/event-stream";
+pub(super) const EVENTS: &str = "text/event-stream";
 
-fn event(position: &str, artifact_id: &str) -> String {
+pub(super) fn event(position: &str, artifact_id: &str) -> String {
     format!("id: {position}\nevent: change\ndata: {{\"artifact_id\":\"{artifact_id}\",\"committed_version\":null}}\n\n")
 }
 

@@ -1,0 +1,67 @@
+//! Writes that wait for the disks of other members or regions.
+
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use http::Method;
+use plimsoll_wire::problem::Kind;
+
+use super::batches::{NDJSON, line, ok, refused};
+use super::node::{Node, Reply};
+use super::{TOKEN, accepted, transition};
+use crate::{Ack, Client, Outcome, PostOptions};
+
+fn in_two_regions(node: &Arc<Node>) -> Client {
+    node.client().with_ack("regions=2".parse::<Ack>().unwrap())
+}
+
+fn probe_passes() -> Reply {
+    Reply::stream(NDJSON, &[])
+}
+
+#[tokio::test(start_paused = true)]
+async fn posts_batches_and_retirements_ask_for_the_regions_of_the_client() {
+    let posted = || Reply::json(201, &accepted());
+    let node =
+        Node::new([posted(), posted(), Reply::stream(NDJSON, &[&ok("a", "1")]), probe_passes(), Reply::empty(204)]);
+    let client = in_two_regions(&node);
+    client.post_transition(&transition(), &PostOptions::default()).await.unwrap();
+    let on_three_members = PostOptions { ack: NonZeroU32::new(3), ..PostOptions::default() };
+    client.post_transition(&transition(), &on_three_members).await.unwrap();
+    client.post_batch(&[line("a", "1")]).await.unwrap();
+    client.delete("a", None).await.unwrap();
+    let seen = node.finished();
+    let acks: Vec<_> = seen.iter().map(|request| request.header("plimsoll-ack").unwrap()).collect();
+    assert_eq!(acks, ["regions=2", "3", "regions=2", "regions=1", "regions=2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_under_replicated_line_fails_its_batch_without_a_retry() {
+    let answers = [ok("a", "1"), refused(Kind::UnderReplicated), ok("a", "3")].concat();
+    let node = Node::new([Reply::stream(NDJSON, &[&answers])]);
+    let lines = [line("a", "1"), line("a", "2"), line("a", "3")];
+    let failure = in_two_regions(&node).post_batch_in_order(&lines).await.unwrap_err();
+    assert_eq!((failure.error.kind(), failure.error.outcome()), (Some(Kind::UnderReplicated), Outcome::Applied));
+    assert_eq!(failure.answers.iter().position(Option::is_none), Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retirement_without_its_acknowledgement_is_no_success() {
+    let gone = || Reply::problem(Kind::NotProjected);
+    let too_few = vec![probe_passes(), Reply::problem(Kind::UnderReplicated)];
+    let response_lost = vec![probe_passes(), Reply::Drop, probe_passes(), gone(), gone()];
+    for script in [too_few, response_lost] {
+        let node = Node::new(script);
+        let error = in_two_regions(&node).delete("a", Some(TOKEN)).await.unwrap_err();
+        assert_eq!((error.kind(), error.outcome()), (Some(Kind::UnderReplicated), Outcome::Applied));
+        node.finished();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_would_ignore_the_ack_is_sent_no_retirement() {
+    let node = Node::new([Reply::problem(Kind::BadRequest)]);
+    let error = in_two_regions(&node).delete("a", None).await.unwrap_err();
+    assert_eq!((error.kind(), error.outcome()), (Some(Kind::BadRequest), Outcome::NotApplied));
+    assert!(node.finished().iter().all(|request| request.method != Method::DELETE));
+}
