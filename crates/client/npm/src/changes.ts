@@ -50,7 +50,7 @@ const BACK_EVERY_MS = 60_000;
 /** How often a portable position is offered to a single URL before it counts as gone: each time may reach another member. */
 const OFFERS_MIN = 3;
 
-/** Whether there is no use in asking for the feed again. A token may be renewed, but that is for the caller to see. */
+/** Whether there is no use in asking for the feed again. A `token` function has had its second try already. */
 const isRefused = (error: unknown) => isFinal(error) || isProblem(error, "unauthenticated");
 
 export async function* followChanges(nodes: Nodes, options: FollowOptions): AsyncGenerator<Followed, void, undefined> {

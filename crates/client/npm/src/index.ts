@@ -1,5 +1,6 @@
 // A client of plimsoll, for browsers and Node.js.
 
+export type { Ack } from "./ack.js";
 export type { Data, Method, PathOf } from "./call.js";
 export type { Followed, FollowOptions } from "./changes.js";
 export {
@@ -25,5 +26,5 @@ export {
 export type { components, paths } from "./generated/api.js";
 export type { Options } from "./nodes.js";
 export { isPortable } from "./positions.js";
-export { isProblem, type Problem, ProblemError, type ProblemName, UnansweredError } from "./problem.js";
+export { isProblem, type Problem, ProblemError, type ProblemName, TokenError, UnansweredError } from "./problem.js";
 export { isOlder } from "./versions.js";

@@ -1,15 +1,22 @@
 // Sends requests to the nodes of a store, and again to others where that does no harm.
 
+import type { Ack } from "./ack.js";
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { isProblem, ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { isProblem, ProblemError, readProblem, TokenError, UnansweredError } from "./problem.js";
 
 /** How a client is made. */
 export interface Options {
   /** The URL of a node or a load balancer, or several of one store, the nearest first. */
   endpoints: string | readonly string[];
-  /** The bearer token, or what gives it. A page cannot keep a secret: give it one that can only read. */
+  /**
+   * An API token or a JWT, or a function that returns the current one. The function is called for each attempt and each
+   * connection of the feed, and once more after `unauthenticated`. A page cannot keep a secret: give it a token that can
+   * only read, or that of its user.
+   */
   token?: string | (() => string | Promise<string>);
+  /** The disks that posts, batches and retirements wait for, such as `"regions=2"`; the node's own if it is left out. */
+  ack?: Ack;
   /** How long a node may take to begin its answer, in milliseconds; 10,000 if it is left out. */
   attemptMs?: number;
   /** How long a request is sent again after it has failed, in milliseconds; 10,000 if it is left out. */
@@ -92,7 +99,9 @@ export class Nodes {
       let failure: Failure | undefined;
       for (const endpoint of which()) {
         const patience = isBytes(call.body) || body instanceof FormData ? undefined : this.#patience(path, headers);
-        const tried = await this.#try(endpoint, where, { method, headers, body }, patience, signal);
+        const attempt = () => this.#try(endpoint, where, { method, headers, body }, patience, signal);
+        let tried = await attempt();
+        if ("error" in tried && this.#mayHaveExpired(tried.error)) tried = await attempt();
         if ("response" in tried) return { ...tried, endpoint };
         if (!mayRepeat || !(tried.isPassing || lacksPosition(call, tried.error))) throw tried.error;
         failure = tried;
@@ -103,6 +112,11 @@ export class Nodes {
       if (Date.now() + wait > deadline) throw failure?.error;
       await sleep(wait, signal);
     }
+  }
+
+  /** Whether the token may have expired on its way. The node has done nothing then, so any request can be sent again. */
+  #mayHaveExpired(error: Error): boolean {
+    return typeof this.#options.token === "function" && isProblem(error, "unauthenticated");
   }
 
   /** How long a node may take to begin its answer. */
@@ -118,9 +132,7 @@ export class Nodes {
     patienceMs: number | undefined,
     signal: AbortSignal | undefined,
   ): Promise<{ response: Response } | Failure> {
-    const { token } = this.#options;
-    const secret = typeof token === "function" ? await token() : token;
-    if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
+    await authorize(headers, this.#options.token);
     signal?.throwIfAborted();
     const attempt = new AbortController();
     // The duration of an upload cannot be predicted.
@@ -155,6 +167,21 @@ export class Nodes {
       return { response };
     }
     return failure(endpoint, response);
+  }
+}
+
+async function authorize(headers: Headers, token: Options["token"]): Promise<void> {
+  let secret: string | undefined;
+  try {
+    secret = typeof token === "function" ? await token() : token;
+  } catch (cause) {
+    throw new TokenError(`cannot get a token: ${cause instanceof Error ? cause.message : cause}`, { cause });
+  }
+  try {
+    if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
+  } catch {
+    // The error of `Headers` quotes the token.
+    throw new TokenError("the token has a character that no header may have");
   }
 }
 
