@@ -131,7 +131,7 @@ fn run_compare(arguments: &CompareArguments, global: &Global, printer: &mut Prin
 
 fn node(global: &Global) -> Result<Arc<Target>, Failure> {
     match &global.url[..] {
-        [url] => target(url, global.token()),
+        [url] => target(url, global.token().current()?.as_deref()),
         _ => Err(Failure::Config { detail: "bench measures one node: give only one URL, with --url".to_owned() }),
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap_complete::Shell;
-use plimsoll_client::{Client, ConfigError, RetryPolicy};
+use plimsoll_client::{Client, RetryPolicy};
 use serde_json::json;
 
 use crate::arguments::{Arguments, Command, DataCommand, command};
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
     }
 }
 
-fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, ConfigError> {
+fn client_for(command: &DataCommand, global: &Global, notices: Notices) -> Result<Client, Failure> {
     match command {
         DataCommand::Import(_) => global.client(import::RETRY, notices),
         DataCommand::Undelete(_) => global.client(undelete::RETRY, notices),
@@ -105,7 +105,7 @@ pub(crate) async fn ask(
         }
         DataCommand::Environment(arguments) => environments::run(client, arguments, printer).await,
         DataCommand::Post(post) => post::post(client, post, printer).await,
-        DataCommand::Import(import) => import::import(client, import, global.token(), printer).await,
+        DataCommand::Import(import) => import::import(client, import, &global.token(), printer).await,
         DataCommand::Track(arguments) => track::track(client, arguments, printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
@@ -118,9 +118,9 @@ pub(crate) async fn ask(
         DataCommand::Watch { prefix, from } => {
             watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
         }
-        DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, global.token(), printer).await,
-        DataCommand::Delete { artifact_id, if_match } => {
-            post::delete(client, artifact_id, if_match.as_deref(), printer).await
+        DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, &global.token(), printer).await,
+        DataCommand::Delete { artifact_id, if_match, replication } => {
+            post::delete(&client.with_ack(replication.ack), artifact_id, if_match.as_deref(), printer).await
         }
         DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         DataCommand::Directive(command) => directives::run(client, command, printer).await,

@@ -5,6 +5,7 @@ use plimsoll_client::{Cause, ConfigError, Error, Outcome};
 use serde_json::{Value, json};
 
 use crate::exit::Exit;
+use crate::options::TokenFileError;
 use crate::printer::one_line;
 
 /// A command that failed.
@@ -89,6 +90,12 @@ impl From<ConfigError> for Failure {
     }
 }
 
+impl From<TokenFileError> for Failure {
+    fn from(error: TokenFileError) -> Self {
+        Self::Config { detail: error.to_string() }
+    }
+}
+
 impl From<anyhow::Error> for Failure {
     fn from(error: anyhow::Error) -> Self {
         error.downcast().map_or_else(Self::Other, Self::Unreachable)
@@ -145,7 +152,8 @@ impl Failure {
                 if let Some(seconds) = error.retry_after().map(|after| after.as_secs()) {
                     text.push_str(&format!("\n  try again after {seconds} s"));
                 }
-                for hint in hint.as_deref().into_iter().chain(hints(error)) {
+                let applied = (error.outcome() == Outcome::Applied).then_some(APPLIED);
+                for hint in hint.as_deref().or(applied).into_iter().chain(hints(error)) {
                     text.push_str(&format!("\n  {hint}"));
                 }
                 text
@@ -188,6 +196,7 @@ impl Failure {
                 cause @ Cause::InvalidArgument { .. } => {
                     own("invalid-argument", "An argument is invalid", cause.to_string())
                 }
+                cause if cause.lacks_token() => own("not-now", NOT_NOW, cause.to_string()),
                 cause @ Cause::Connect(_) => own("unreachable", UNREACHABLE, source_chain(cause)),
                 cause @ Cause::Timeout { .. } => own("timeout", "The node did not answer in time", cause.to_string()),
                 cause @ Cause::Dropped(_) => own("connection-lost", "The connection was lost", source_chain(cause)),
@@ -199,7 +208,7 @@ impl Failure {
                 }
             },
             Self::Config { detail } => own("config", "The configuration is invalid", detail.clone()),
-            Self::Passing { detail } => own("not-now", "The command cannot run at the moment", detail.clone()),
+            Self::Passing { detail } => own("not-now", NOT_NOW, detail.clone()),
             Self::Input(problem) => json!(problem),
             Self::Refused { detail } => own("refused", "The command was rejected as unsafe", detail.clone()),
             Self::Red { detail } => own("red", "The commit is red", detail.clone()),
@@ -223,8 +232,13 @@ impl Failure {
 
 const UNREACHABLE: &str = "The node cannot be reached";
 
+const NOT_NOW: &str = "The command cannot run at the moment";
+
+const APPLIED: &str = "The transition is accepted, and replication continues. It is safe to post it again.";
+
 fn source_chain(cause: &Cause) -> String {
     match cause {
+        _ if cause.lacks_token() => cause.to_string(),
         Cause::Connect(source) | Cause::Dropped(source) => format!("{cause}: {source}"),
         _ => cause.to_string(),
     }
@@ -233,14 +247,11 @@ fn source_chain(cause: &Cause) -> String {
 /// What to do about an error, one sentence each.
 fn hints(error: &Error) -> Vec<&'static str> {
     let mut hints = Vec::new();
-    match error.outcome() {
-        Outcome::NotApplied => {}
-        Outcome::Unknown => hints.push("The request may have been applied: the node did not say."),
-        Outcome::Applied => {
-            hints.push("The transition is accepted, and replication continues. It is safe to post it again.");
-        }
+    if error.outcome() == Outcome::Unknown {
+        hints.push("The request may have been applied: the node did not say.");
     }
     match error.cause() {
+        cause if cause.lacks_token() => {}
         Cause::Connect(source) if source.to_string().contains("UnknownIssuer") => {
             hints.push("Set SSL_CERT_FILE to a file with the certificates of the authorities that you trust.");
         }
@@ -269,8 +280,15 @@ fn hints(error: &Error) -> Vec<&'static str> {
 
 fn hint_for_kind(error: &Error) -> Option<&'static str> {
     Some(match error.kind() {
-        Some(Kind::Unauthenticated) => "Set PLIMSOLL_TOKEN to an API token of this node.",
-        Some(Kind::Forbidden) => "Set PLIMSOLL_TOKEN to an API token with the required scope.",
+        Some(Kind::Unauthenticated) => {
+            "Set PLIMSOLL_TOKEN to an API token of this node, or to a current JWT. For a token that is renewed, use --token-file."
+        }
+        Some(Kind::Forbidden) => {
+            "Give PLIMSOLL_TOKEN or --token-file a token with the required scope. A JWT gets its scopes from the node's [[issuers]]."
+        }
+        Some(Kind::BadRequest) if error.problem()?.field.as_deref() == Some("plimsoll-ack") => {
+            "Nothing was written. Regions in --ack, and --ack for a retirement, need a node of release 0.1.5 or later."
+        }
         Some(Kind::NotProjected) => "List the artifacts on this node: plimsoll list",
         Some(Kind::ProjectionMoved) => "Read the artifact again before you post: plimsoll get ID",
         Some(Kind::TransitionConflict) => "Use a new transition_id for different content.",

@@ -1,12 +1,19 @@
 //! The options that several commands share.
 
+mod token;
+
+use std::ffi::OsString;
 use std::fmt;
+use std::future::ready;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::{Client, ConfigError, Consistency, RetryPolicy};
+use plimsoll_client::{Ack, Client, Consistency, RetryPolicy};
 
+use crate::failure::Failure;
 use crate::printer::{Format, Notices};
+
+pub(crate) use token::{Token, TokenFileError};
 
 /// The options of every command.
 #[derive(Clone, Args)]
@@ -15,9 +22,13 @@ pub(crate) struct Global {
     #[arg(long, global = true, env = "PLIMSOLL_URL", default_value = "http://127.0.0.1:7171", value_name = "URL")]
     #[arg(value_delimiter = ',', help_heading = GLOBAL)]
     pub(crate) url: Vec<String>,
-    /// Your API token. Prefer the variable: other users of the machine can read command lines.
+    /// Your API token or JWT. Prefer the variable: other users of the machine can read command lines.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN", hide_env_values = true, value_name = "SECRET", help_heading = GLOBAL)]
     pub(crate) token: Option<String>,
+    /// A file with your token, which is read anew for each request. An option overrides the variables; otherwise the file overrides
+    /// --token and its variable.
+    #[arg(long, global = true, env = "PLIMSOLL_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL)]
+    pub(crate) token_file: Option<OsString>,
     /// The format of results and errors: text for people, json for programs.
     #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
     pub(crate) output: Format,
@@ -31,11 +42,12 @@ pub(crate) const GLOBAL: &str = "Global options";
 impl fmt::Debug for Global {
     /// Without the secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { url, token, output, timeout } = self;
+        let Self { url, token, token_file, output, timeout } = self;
         formatter
             .debug_struct("Global")
             .field("url", url)
             .field("token", &token.as_ref().map(|_| "redacted"))
+            .field("token_file", token_file)
             .field("output", output)
             .field("timeout", timeout)
             .finish()
@@ -43,22 +55,32 @@ impl fmt::Debug for Global {
 }
 
 impl Global {
-    /// The secret; an empty one is none.
-    pub(crate) fn token(&self) -> Option<&str> {
-        self.token.as_deref().filter(|token| !token.is_empty())
+    /// An empty value counts as none.
+    pub(crate) fn token(&self) -> Token {
+        match (&self.token_file, &self.token) {
+            (Some(path), _) if !path.is_empty() => Token::File(path.into()),
+            (_, Some(secret)) if !secret.is_empty() => Token::Fixed(secret.clone()),
+            _ => Token::None,
+        }
     }
 
     /// The client these options describe. It prints a notice when it switches to another node.
-    pub(crate) fn client(&self, retry: RetryPolicy, notices: Notices) -> Result<Client, ConfigError> {
+    pub(crate) fn client(&self, retry: RetryPolicy, notices: Notices) -> Result<Client, Failure> {
         let mut builder = Client::builder_of(&self.url).timeout(self.timeout).retry(retry);
         let waits = notices.clone();
         builder = builder.on_switch(move |switch| notices.switched(switch)).on_retry(move |retry| waits.retries(retry));
         // A connection is given less, so that "cannot connect" is told from "does not answer".
         builder = builder.connect_timeout(self.timeout.div_f64(2.0).min(Duration::from_secs(3)));
-        if let Some(token) = self.token() {
-            builder = builder.token(token);
+        match self.token() {
+            Token::None => {}
+            Token::Fixed(secret) => builder = builder.token(secret),
+            Token::File(path) => {
+                // A defect at the start is a mistake. A later one is retried, as the file may be half written.
+                token::read_file(&path)?;
+                builder = builder.token_source(move || ready(token::read_file(&path)));
+            }
         }
-        builder.build()
+        Ok(builder.build()?)
     }
 }
 
@@ -81,6 +103,16 @@ pub(crate) struct PageArguments {
     /// Show all pages from there on. JSON output has one item a line.
     #[arg(long)]
     pub(crate) all: bool,
+}
+
+/// How far a write is replicated before the command succeeds.
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct AckArguments {
+    /// Wait for the disks of N members, or with regions=N for disks in N regions. The node and its region count.
+    ///
+    /// If they do not confirm in time, or the cluster has too few, the exit code is 3. The node keeps the write even so.
+    #[arg(long, value_name = "N|regions=N")]
+    pub(crate) ack: Option<Ack>,
 }
 
 /// How new an answer is.

@@ -8,7 +8,7 @@ use crate::cluster::ledger::{EventsArguments, LedgerCommand};
 use crate::comparison::CompareArguments;
 use crate::directives::DirectiveCommand;
 use crate::environments::{DeployedArguments, EnvironmentArguments};
-use crate::options::{ConsistencyArguments, PageArguments};
+use crate::options::{AckArguments, ConsistencyArguments, PageArguments};
 use crate::packages::{ManifestArguments, PackagesArguments, PushArguments};
 use crate::projections::arguments::{
     CursorArguments, HistoryArguments, ImportArguments, PostArguments, UndeleteArguments,
@@ -225,7 +225,8 @@ Examples:
     #[command(after_help = "\
 Examples:
   $ plimsoll delete spec-login-flow
-  $ plimsoll delete spec-login-flow --if-match \"$VERSION\"")]
+  $ plimsoll delete spec-login-flow --if-match \"$VERSION\"
+  $ plimsoll delete spec-login-flow --ack regions=2")]
     Delete {
         /// The artifact.
         #[arg(value_name = "ARTIFACT_ID")]
@@ -233,6 +234,8 @@ Examples:
         /// Retire the artifact only if it still has this version on the node. This makes a retry safe.
         #[arg(long, value_name = "VERSION")]
         if_match: Option<String>,
+        #[command(flatten)]
+        replication: AckArguments,
     },
     /// Bring retired artifacts back, with their last status and their refs
     ///

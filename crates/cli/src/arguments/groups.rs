@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use clap::parser::ValueSource;
 use clap::{CommandFactory as _, FromArgMatches as _};
 
 use super::Arguments;
@@ -38,7 +39,12 @@ pub(crate) fn command() -> clap::Command {
 /// Reads the arguments of the process.
 pub(crate) fn parse() -> Result<Arguments, clap::Error> {
     let matches = command().try_get_matches()?;
-    Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut command()))
+    let mut arguments = Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut command()))?;
+    let is_option = |name| matches.value_source(name) == Some(ValueSource::CommandLine);
+    if is_option("token") && !is_option("token_file") {
+        arguments.global.token_file = None;
+    }
+    Ok(arguments)
 }
 
 fn template(command: &clap::Command) -> String {

@@ -1,13 +1,12 @@
 //! The arguments of `post`, `import`, `cursor`, `history` and `undelete`.
 
-use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 use plimsoll_client::UnixNanos;
 
-use crate::options::PageArguments;
+use crate::options::{AckArguments, PageArguments};
 
 /// The arguments of `post`.
 #[derive(Debug, Args)]
@@ -21,9 +20,8 @@ pub(crate) struct PostArguments {
     /// Post only if the node does not have the artifact yet.
     #[arg(long)]
     pub(crate) if_not_projected: bool,
-    /// Wait until this number of members has the transition on disk.
-    #[arg(long, value_name = "MEMBERS")]
-    pub(crate) ack: Option<NonZeroU32>,
+    #[command(flatten)]
+    pub(crate) replication: AckArguments,
 }
 
 /// The arguments of `import`.
@@ -34,13 +32,16 @@ pub(crate) struct ImportArguments {
     pub(crate) file: PathBuf,
     /// Save the progress in this file, and continue from there if it exists.
     ///
-    /// It has to be the same node with the same API token; with several nodes, one of those that responded when the import began. The
-    /// lines that are already imported must not have changed. The file can have grown.
+    /// It has to be the same node with the same API token, or a renewal of the same JWT; with several nodes, one of those that responded
+    /// when the import began. The lines that are already imported must not have changed, and --ack does not apply to them. The file can
+    /// have grown.
     #[arg(long, value_name = "STATE_FILE")]
     pub(crate) resume: Option<PathBuf>,
     /// Write the rejected lines, and the lines that were held back, to this file.
     #[arg(long, value_name = "FILE")]
     pub(crate) refused: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) replication: AckArguments,
 }
 
 /// The arguments of `cursor`.

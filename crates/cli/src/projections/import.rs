@@ -35,6 +35,7 @@ use super::arguments::ImportArguments;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::input::is_standard_input;
+use crate::options::Token;
 use crate::printer::Printer;
 use order::Fate;
 use report::{Refusal, Report};
@@ -53,7 +54,7 @@ pub(crate) const RETRY: RetryPolicy = RetryPolicy {
 pub(crate) async fn import(
     client: &Client,
     arguments: &ImportArguments,
-    token: Option<&str>,
+    token: &Token,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     if arguments.resume.is_some() && is_standard_input(&arguments.file) {
@@ -61,25 +62,27 @@ pub(crate) async fn import(
             detail: "--resume needs a file: standard input cannot be read twice".to_owned(),
         });
     }
+    let client = &client.with_ack(arguments.replication.ack);
     let found = arguments.resume.as_deref().map(State::load).transpose()?.flatten();
     let mut source = Source::open(&arguments.file)?;
     let (client, saved) = match &arguments.resume {
         None => (client.clone(), None),
         Some(file) => {
-            let (narrowed, here) = Origin::ask(client, token, found.as_ref().map(|found| &found.origin)).await?;
+            let identity = token.identity()?;
+            let (narrowed, here) = Origin::ask(client, &identity, found.as_ref().map(|found| &found.origin)).await?;
             for url in client.urls().filter(|url| narrowed.urls().all(|kept| kept != *url)) {
                 printer.remark(format!("plimsoll: {url} does not respond, and is left out."));
             }
             let origin = match &found {
                 None => here,
                 Some(found) => {
-                    found.check_origin(&here, token)?;
+                    found.check_origin(&here, &identity)?;
                     source.skip_to(&found.progress.position)?;
                     printer.remark(format!("Continuing after line {}.", found.progress.position.lines));
                     found.origin.clone()
                 }
             };
-            (narrowed, Some(Saved { file, origin }))
+            (narrowed, Some(Saved { file, origin, token }))
         }
     };
     if arguments.refused.as_deref().is_some_and(|refused| is_same_file(refused, &arguments.file)) {
@@ -108,6 +111,7 @@ fn is_same_file(one: &Path, other: &Path) -> bool {
 struct Saved<'a> {
     file: &'a Path,
     origin: Origin,
+    token: &'a Token,
 }
 
 /// An import under way.
@@ -203,7 +207,11 @@ impl Import<'_> {
     /// refused line that the report has lost.
     fn reach(&mut self, position: Position) -> Result<(), Failure> {
         self.progress.position = position;
-        let Some(saved) = &self.saved else { return Ok(()) };
+        let Some(saved) = &mut self.saved else { return Ok(()) };
+        // After a rotation, the next run has only the new token.
+        if let Ok(identity) = saved.token.identity() {
+            saved.origin.bind_to(&identity);
+        }
         self.progress.report_bytes = self.report.sync()?;
         State::new(saved.origin.clone(), self.progress.clone()).save(saved.file)
     }

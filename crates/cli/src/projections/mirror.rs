@@ -7,8 +7,8 @@ mod database;
 mod migrations;
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::database::{Database, Found, State};
 use crate::failure::Failure;
+use crate::options::Token;
 use crate::printer::{Lines, Printer};
 
 /// How many artifacts are compared at once, and how many are written at once.
@@ -41,6 +42,9 @@ const PATIENCE: Duration = Duration::from_secs(8);
 
 /// How long it is until the next try, after what may pass by itself.
 const TROUBLE_PAUSE: Duration = Duration::from_secs(1);
+
+/// How often an idle mirror looks at its token file.
+const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Tells two readers apart, without a word of their tokens.
 const READER_CONTEXT: &str = "plimsoll mirror 2026-12-22 reader of a file";
@@ -64,26 +68,22 @@ pub(crate) struct MirrorArguments {
 pub(crate) async fn mirror(
     client: &Client,
     arguments: &MirrorArguments,
-    token: Option<&str>,
+    token: &Token,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let Some(file) = &arguments.sqlite else {
         return printer.raw(migrations::after(arguments.migration.unwrap_or_default()).as_bytes());
     };
-    let mut mirror = Mirror { database: Database::open(file)?, is_troubled: false, has_gap: false };
-    let reader = blake3::Hash::from(blake3::derive_key(READER_CONTEXT, token.unwrap_or_default().as_bytes()));
-    mirror.database.set_reader(reader.to_hex().as_str())?;
+    let identity = token.identity()?;
+    let mut database = Database::open(file)?;
+    database.set_reader(&reader(&identity))?;
+    let mut mirror = Mirror { database, token, identity, is_troubled: false, has_gap: false };
     if arguments.once {
-        // What this node lacks may be in the file: who follows next compares again.
-        mirror.database.set_position(None)?;
-        let mut changes = client.changes(None);
-        changes.begin().await.map_err(Failure::request("list the artifacts"))?;
-        let changed = mirror.compare(client, &changes).await?;
-        return print_changed(changed, printer);
+        return print_changed(mirror.catch_up(client).await?, printer);
     }
     loop {
         let failure = match mirror.follow(client, printer).await {
-            Ok(never) => match never {},
+            Ok(()) => continue,
             Err(failure) => failure,
         };
         match &failure {
@@ -104,6 +104,10 @@ pub(crate) async fn mirror(
     }
 }
 
+fn reader(identity: &str) -> String {
+    blake3::Hash::from(blake3::derive_key(READER_CONTEXT, identity.as_bytes())).to_hex().to_string()
+}
+
 fn print_changed(changed: usize, printer: &mut Printer) -> Result<(), Failure> {
     let artifacts = if changed == 1 { "artifact has" } else { "artifacts have" };
     printer
@@ -120,18 +124,47 @@ fn has_gap(error: &Error) -> bool {
     is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
 }
 
-struct Mirror {
+struct Mirror<'a> {
     database: Database,
+    token: &'a Token,
+    /// The identity of the token that the rows were read with.
+    identity: String,
     /// Whether the user was warned that the file is not being updated.
     is_troubled: bool,
     /// Whether changes were missed, and the file does not say so yet.
     has_gap: bool,
 }
 
-impl Mirror {
-    /// Writes what changes, from where the file is, until that fails.
-    async fn follow(&mut self, client: &Client, printer: &mut Printer) -> Result<Infallible, Failure> {
+impl Mirror<'_> {
+    /// Brings the file up to date once. Returns how many artifacts have changed.
+    async fn catch_up(&mut self, client: &Client) -> Result<usize, Failure> {
+        loop {
+            // What this node lacks may be in the file: who follows next compares again.
+            self.database.set_position(None)?;
+            let mut changes = client.changes(None);
+            changes.begin().await.map_err(Failure::request("list the artifacts"))?;
+            let changed = self.compare(client, &changes).await?;
+            if !self.adopt_new_identity()? {
+                return Ok(changed);
+            }
+        }
+    }
+
+    /// Returns whether the token file has a token of another identity now. That may be another tenant's, so all rows are to be read again.
+    fn adopt_new_identity(&mut self) -> Result<bool, Failure> {
+        // Without a token no request is sent, so an unreadable file changes nothing.
+        let Some(identity) = self.token.identity().ok().filter(|identity| *identity != self.identity) else {
+            return Ok(false);
+        };
+        self.database.set_reader(&reader(&identity))?;
+        self.identity = identity;
+        Ok(true)
+    }
+
+    /// Writes what changes, from where the file is, until that fails or the token has another identity.
+    async fn follow(&mut self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let failed = || Failure::request("follow the changes");
+        self.adopt_new_identity()?;
         if self.has_gap {
             self.database.set_position(None)?;
             self.has_gap = false;
@@ -157,10 +190,16 @@ impl Mirror {
                 let found = Source::of(&changes).read(artifacts).await?;
                 self.database.write(&found, position.as_deref())?;
             }
+            if self.adopt_new_identity()? {
+                return Ok(());
+            }
             (needs_comparing, was_portable) = (false, is_now_portable);
             let first = match timeout(SETTLED_AFTER, changes.next()).await {
                 Ok(first) => first,
-                Err(_) if changes.position() == position.as_deref() => changes.next().await,
+                Err(_) if changes.position() == position.as_deref() => match self.next_change(&mut changes).await? {
+                    Some(first) => first,
+                    None => return Ok(()),
+                },
                 // The position has moved without a change.
                 Err(_) => {
                     artifacts = BTreeSet::new();
@@ -169,6 +208,17 @@ impl Mirror {
             };
             artifacts = gather(first.map_err(failed())?, &mut changes).await.map_err(failed())?;
         }
+    }
+
+    /// Waits for a change. Returns `None` if the token gets another identity first.
+    async fn next_change(&mut self, changes: &mut Changes) -> Result<Option<Result<ChangeEvent, Error>>, Failure> {
+        let mut next = pin!(changes.next());
+        while !self.adopt_new_identity()? {
+            if let Ok(next) = timeout(TOKEN_CHECK_INTERVAL, &mut next).await {
+                return Ok(Some(next));
+            }
+        }
+        Ok(None)
     }
 
     /// Whether the cluster takes the file's last position. If not, the file may have rows that no member will ever have: those of another

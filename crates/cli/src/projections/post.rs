@@ -5,7 +5,7 @@ use std::io::Read as _;
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::NewTransition;
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, PostOptions, Posted, Precondition};
+use plimsoll_client::{Client, Outcome, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
@@ -16,6 +16,9 @@ use crate::printer::Printer;
 
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
+
+const UNCONFIRMED_RETIREMENT: &str = "The artifact is retired, and replication continues. To wait again, repeat the command \
+    without --if-match: that also retires any transition posted since.";
 
 pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut text = Vec::new();
@@ -29,8 +32,9 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         None if arguments.if_not_projected => Precondition::NotProjected,
         None => Precondition::Always,
     };
-    let options = PostOptions { precondition, ack: arguments.ack };
+    let options = PostOptions { precondition, ack: None };
     let posted = client
+        .with_ack(arguments.replication.ack)
         .post(&transition, &options)
         .await
         .map_err(Failure::request(format!("post {:?}", transition.transition_id)))?;
@@ -66,7 +70,10 @@ pub(crate) async fn delete(
     if_match: Option<&str>,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    client.delete(artifact_id, if_match).await.map_err(Failure::request(format!("retire {artifact_id:?}")))?;
+    client.delete(artifact_id, if_match).await.map_err(|error| {
+        let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
+        Failure::Request { tried: format!("retire {artifact_id:?}"), error: Box::new(error), hint }
+    })?;
     printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))
 }
 

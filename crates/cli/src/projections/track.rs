@@ -29,6 +29,7 @@ use self::store::Store;
 use self::timeline::{Timeline, Timelines};
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::options::AckArguments;
 use crate::printer::{Printer, shell_word};
 
 #[derive(Debug, Args)]
@@ -51,6 +52,8 @@ pub(crate) struct TrackArguments {
     /// Correct artifacts that have another status from an earlier run, as after a force push.
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    replication: AckArguments,
     /// Show what would be posted, and post nothing.
     #[arg(long)]
     dry_run: bool,
@@ -63,10 +66,12 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     let mut report = Report::begin(arguments, printer);
     let Timelines { artifacts, without_status, skipped } = read(arguments, &mut report).await?;
     report.files(&without_status, &skipped);
+    let client = &client.with_ack(arguments.replication.ack);
     let store = Store { client, progress: report.progress() };
     let is_read_first = |timeline: &&Timeline| arguments.dry_run || timeline.is_shallow;
     let stored = store.read(artifacts.iter().filter(is_read_first).map(|timeline| timeline.artifact.as_str())).await?;
     let mut run = Run { arguments, store, stored, report, new: 0 };
+    run.confirm_stored().await?;
     let unsettled = run.post_history(&artifacts).await?;
     let differences = run.settle(&unsettled).await?;
     let totals = Totals {
@@ -139,6 +144,7 @@ impl Run<'_> {
     async fn settle(&mut self, artifacts: &[&Timeline]) -> Result<Vec<Difference>, Failure> {
         if !self.arguments.dry_run {
             self.stored = self.store.read(artifacts.iter().map(|timeline| timeline.artifact.as_str())).await?;
+            self.confirm_stored().await?;
         }
         let (mut corrections, mut differences) = (Vec::new(), Vec::new());
         for timeline in artifacts {
@@ -151,6 +157,16 @@ impl Run<'_> {
         }
         self.post(&corrections).await?;
         Ok(differences)
+    }
+
+    /// With `--ack`, repeats the transitions of earlier runs that were read from the node, which then waits for their replicas. The plan
+    /// leaves out corrections and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
+    async fn confirm_stored(&self) -> Result<(), Failure> {
+        if self.arguments.replication.ack.is_none() || self.arguments.dry_run {
+            return Ok(());
+        }
+        let transitions: Vec<Transition> = self.stored.values().flat_map(Stored::own_transitions).cloned().collect();
+        self.store.post(&transitions).await.map(drop)
     }
 
     /// Returns the status of each artifact that was posted to, or `None` if its last transition here does not give it.

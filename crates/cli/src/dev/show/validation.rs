@@ -66,6 +66,7 @@ async fn run_worker(site: &Site, repository: &Repository) -> anyhow::Result<()> 
     let mut worker = Command::new(std::env::current_exe()?);
     worker.args(["validation", "worker", QUEUE, "--once", "--name", "demo-worker", "--dir"]);
     worker.arg(repository.worker_folder()).args(["--", "sh", TEST_FILE]);
+    worker.env_remove("PLIMSOLL_TOKEN_FILE");
     let output =
         worker.env("PLIMSOLL_URL", &site.url).env("PLIMSOLL_TOKEN", SECRET).kill_on_drop(true).output().await?;
     ensure!(output.status.success(), "the worker has failed: {}", String::from_utf8_lossy(&output.stderr).trim());

@@ -33,7 +33,7 @@ pub(super) struct Origin {
     /// The names of the other nodes that answered when the import began, at other URLs or behind a load balancer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     others: Vec<String>,
-    /// The BLAKE3 digest of the token, under the first node's name: the file must not tell the secret.
+    /// The BLAKE3 digest of the token's identity, under the first node's name: the file must not tell the secret.
     token_digest: String,
 }
 
@@ -81,11 +81,7 @@ impl Origin {
     /// comes back, so this run leaves it alone.
     ///
     /// A load balancer shows only some of its nodes. One node of `began` among them proves that it is the same cluster.
-    pub(super) async fn ask(
-        client: &Client,
-        token: Option<&str>,
-        began: Option<&Self>,
-    ) -> Result<(Client, Self), Failure> {
+    pub(super) async fn ask(client: &Client, identity: &str, began: Option<&Self>) -> Result<(Client, Self), Failure> {
         let unanswered = || Failure::request("ask the node for its name");
         let client = Self::answering(client).await.map_err(unanswered())?;
         let is_known = |node_id: &String| began.is_some_and(|began| began.node_ids().any(|known| known == node_id));
@@ -97,7 +93,7 @@ impl Origin {
                 None => node_ids.extend(found),
             }
         }
-        Ok((client, Self::new(node_ids, token)))
+        Ok((client, Self::new(node_ids, identity)))
     }
 
     async fn answering(client: &Client) -> Result<Client, Error> {
@@ -120,11 +116,16 @@ impl Origin {
     }
 
     /// `node_ids` must not be empty.
-    fn new(mut node_ids: Vec<String>, token: Option<&str>) -> Self {
+    fn new(mut node_ids: Vec<String>, identity: &str) -> Self {
         let others = node_ids.split_off(1);
         let node_id = node_ids.remove(0);
-        let token_digest = token_digest(&node_id, token);
+        let token_digest = token_digest(&node_id, identity);
         Self { node_id, others, token_digest }
+    }
+
+    /// Replaces the identity of the token.
+    pub(super) fn bind_to(&mut self, identity: &str) {
+        self.token_digest = token_digest(&self.node_id, identity);
     }
 
     fn node_ids(&self) -> impl Iterator<Item = &str> {
@@ -132,9 +133,9 @@ impl Origin {
     }
 }
 
-fn token_digest(node_id: &str, token: Option<&str>) -> String {
+fn token_digest(node_id: &str, identity: &str) -> String {
     let mut digest = blake3::Hasher::new();
-    digest.update(node_id.as_bytes()).update(b"/").update(token.unwrap_or_default().as_bytes());
+    digest.update(node_id.as_bytes()).update(b"/").update(identity.as_bytes());
     digest.finalize().to_hex().to_string()
 }
 
@@ -160,8 +161,8 @@ impl State {
         }
     }
 
-    /// Refuses to go on at another node, or with another API token.
-    pub(super) fn check_origin(&self, here: &Origin, token: Option<&str>) -> Result<(), Failure> {
+    /// Refuses to go on at another node, or with a token of another identity.
+    pub(super) fn check_origin(&self, here: &Origin, identity: &str) -> Result<(), Failure> {
         let began: Vec<&str> = self.origin.node_ids().collect();
         let why = if let Some(other) = here.node_ids().find(|node_id| !began.contains(node_id)) {
             let nodes = if began.len() == 1 { "node" } else { "nodes" };
@@ -169,7 +170,7 @@ impl State {
             format!(
                 "the import began at the {nodes} {began}, this is {other}: another node, or one with a new data directory"
             )
-        } else if self.origin.token_digest != token_digest(&self.origin.node_id, token) {
+        } else if self.origin.token_digest != token_digest(&self.origin.node_id, identity) {
             "the import began with another token than the current one".to_owned()
         } else {
             return Ok(());

@@ -140,6 +140,11 @@ impl Stored {
         self.history.first().filter(|latest| self.retired_at.is_none_or(|retired_at| latest.time > retired_at))
     }
 
+    /// The transitions that this command has posted, the earliest first.
+    pub(super) fn own_transitions(&self) -> impl Iterator<Item = &Transition> {
+        self.history.iter().rev().filter(|transition| transition.id.starts_with(ID_PREFIX))
+    }
+
     /// Does what a node would do with a transition, for a dry run.
     pub(super) fn accept(&mut self, transition: &Transition) -> Answer {
         let is_new = self.find(&transition.id).is_none();

@@ -23,6 +23,7 @@ pub(super) fn build_command(program: &Path, work_tree: &WorkTree, assignment: &A
         .env("STOVEPIPE_METADATA", json!(assignment.metadata).to_string())
         .env("STOVEPIPE_RESULTS", work_tree.results_file())
         .env_remove("PLIMSOLL_TOKEN")
+        .env_remove("PLIMSOLL_TOKEN_FILE")
         .env_remove("GIT_DIR");
     // A setting without a flag is a secret, which a worker inherits if it shares a shell with a node.
     let secrets = SETTINGS.iter().filter(|setting| !setting.has_flag).map(Setting::variable);
