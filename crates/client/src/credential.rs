@@ -53,7 +53,8 @@ impl Credential {
 async fn current(source: &TokenSource, timeout: Duration) -> Result<HeaderValue, String> {
     let late = |_| format!("the token source did not return within {timeout:?}");
     let secret = tokio::time::timeout(timeout, source()).await.map_err(late)??;
-    bearer(&secret).map_err(|error| error.to_string())
+    // A file, or the output of a command, often ends with a line break.
+    bearer(secret.trim()).map_err(|error| error.to_string())
 }
 
 fn bearer(secret: &str) -> Result<HeaderValue, ConfigError> {

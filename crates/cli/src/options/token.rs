@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use encoding_rs_io::DecodeReaderBytes;
 use serde_json::Value;
 
@@ -93,7 +95,7 @@ fn content(path: &Path) -> Result<String, Defect> {
 /// `None` if the token is no JWT. The node checks the signature.
 fn lasting_claims(secret: &str) -> Option<String> {
     let [_header, payload, _signature] = secret.split('.').collect::<Vec<_>>()[..] else { return None };
-    let mut claims: Value = serde_json::from_slice(&decode_base64url(payload)?).ok()?;
+    let mut claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).ok()?).ok()?;
     claims.get("iss")?;
     for (parent, name) in PASSING_CLAIMS.into_iter().flatten().filter_map(|pointer| pointer.rsplit_once('/')) {
         if let Some(Value::Object(parent)) = claims.pointer_mut(parent) {
@@ -102,19 +104,6 @@ fn lasting_claims(secret: &str) -> Option<String> {
     }
     claims.sort_all_objects();
     Some(claims.to_string())
-}
-
-fn decode_base64url(text: &str) -> Option<Vec<u8>> {
-    const ALPHABET: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let mut bytes = Vec::new();
-    for group in text.as_bytes().chunks(4) {
-        let mut bits = 0;
-        for (place, letter) in group.iter().enumerate() {
-            bits |= u32::try_from(ALPHABET.find(char::from(*letter))?).ok()? << (18 - 6 * place);
-        }
-        bytes.extend_from_slice(&bits.to_be_bytes()[1..group.len()]);
-    }
-    Some(bytes)
 }
 
 #[cfg(test)]
