@@ -9,6 +9,7 @@ use std::process::Command;
 use plimsoll_node::config::{Config, Sources};
 use plimsoll_tests::cli::{finish, text};
 use plimsoll_tests::cluster::until;
+use plimsoll_tests::issuer::Issuer;
 use plimsoll_tests::node::{Node, Start, binary};
 use plimsoll_tests::root;
 use serde_json::Value;
@@ -219,15 +220,19 @@ fn numbers_of_the_alerts_are_those_of_the_examples() {
     }
 }
 
-/// Writes an example with a queue and a webhook, which have metrics of their own. Nothing is polled, so nothing is sent.
+/// Writes an example with a queue, a webhook and an issuer, which have metrics of their own. Nothing is polled, and the issuer is down.
 fn with_validation(region: &str, folder: &Path) -> PathBuf {
     let (config, secret) = (folder.join(format!("{region}.toml")), folder.join("secret"));
     let example = read(&format!("deploy/example/{region}.toml"));
     let queue = format!("name = 'web'\ntenant = 'acme'\ngit = '{}'\npoll_s = 0", text(folder));
     let webhook = format!("name = 'chat'\nurl = 'https://chat.example'\nsecret_file = '{}'", text(&secret));
     fs::write(&secret, "secret").unwrap();
-    fs::write(&config, format!("{example}\n[[validation.queues]]\n{queue}\n[[validation.webhooks]]\n{webhook}"))
-        .unwrap();
+    let issuer = Issuer::start().settings(&["read"]);
+    fs::write(
+        &config,
+        format!("{example}\n{issuer}[[validation.queues]]\n{queue}\n[[validation.webhooks]]\n{webhook}"),
+    )
+    .unwrap();
     config
 }
 

@@ -1,11 +1,9 @@
 //! JWTs at a real node.
 
+use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-use std::{fs, thread};
 
-use plimsoll_tests::cli::{Background, command, finish, text};
+use plimsoll_tests::cli::{Background, command, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::issuer::Issuer;
 use plimsoll_tests::node::{Node, Start};
@@ -50,32 +48,18 @@ fn a_watch_goes_on_with_the_next_token_in_its_file() {
     let node = start(folder.path(), &issuer, &[]);
     let (file, next) = (folder.path().join("token"), folder.path().join("next"));
     let provide = |token: &str| fs::write(&next, token).and_then(|()| fs::rename(&next, &file)).unwrap();
-    let with_file = |arguments: &[&str]| {
-        let mut command = command(&node.url, arguments);
-        command.env_remove("PLIMSOLL_TOKEN").env("PLIMSOLL_TOKEN_FILE", &file);
-        command
-    };
-    let post = |id: &str| {
-        let run = finish(with_file(&["post", "-"]), &transition(id, id, "draft", &[]).to_string());
-        assert_eq!(run.code, 0, "{run:?}");
-    };
-    let first = issuer.token(10);
-    provide(&first);
-    let mut watch = Background::start(with_file(&["watch"]));
-    let is_watching = AtomicBool::new(false);
-    thread::scope(|scope| {
-        // On a slow machine the watch may start with the second token. Then it has nothing to survive.
-        scope.spawn(|| {
-            for number in (0..120).take_while(|_| !is_watching.load(Ordering::SeqCst)) {
-                thread::sleep(Duration::from_secs(1));
-                provide(&issuer.token(3_600));
-                post(&format!("before-{number}"));
-            }
-        });
-        assert!(watch.line().unwrap().contains("before"));
-        is_watching.store(true, Ordering::SeqCst);
+    let mut watch = command(&node.url, &["watch"]);
+    watch.env_remove("PLIMSOLL_TOKEN").env("PLIMSOLL_TOKEN_FILE", &file);
+    let mut short_lived = issuer.token(10);
+    provide(&short_lived);
+    let mut watch = Background::start(watch);
+    until("the client watches", || {
+        short_lived = issuer.token(10);
+        provide(&short_lived);
+        node.get("/metrics").text.contains("\nplimsoll_event_streams 1\n")
     });
-    until("the first token has expired", || status(&node, "GET", &first) == 401);
-    post("after");
+    provide(&issuer.token(3_600));
+    until("the token of the stream has expired", || status(&node, "GET", &short_lived) == 401);
+    assert_eq!(node.post(&transition("after", "t-1", "draft", &[])).status, 201);
     assert!(std::iter::from_fn(|| watch.line()).any(|line| line.contains("after")));
 }

@@ -118,7 +118,7 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 12] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 13] = [
     "projections",
     "projection",
     "statuses",
@@ -130,6 +130,7 @@ const SERVED_WITH_ONLY_PROJECTIONS: [&str; 12] = [
     "client",
     "healthz",
     "readyz",
+    "startupz",
     "metrics",
 ];
 

@@ -240,8 +240,8 @@ impl Client {
     /// gone after an attempt of unknown outcome, it counts as retired. Another node, which may not have the first
     /// tombstone, gets the request only if the first attempt certainly did nothing.
     ///
-    /// With [`Client::with_ack`], only the response of the node counts as success: a retirement whose response was lost is
-    /// `under-replicated`. An additional round trip makes sure that the node waits for other disks. One before 0.1.5 would not, so the
+    /// With [`Client::with_ack`], success means that enough disks have the retirement, also after a retry. An
+    /// additional round trip makes sure that the node waits for other disks. One before 0.1.5 would not, so the
     /// request fails there with `bad-request`, and retires nothing.
     ///
     /// # Errors
@@ -273,7 +273,9 @@ impl Client {
             && matches!(error.kind(), Some(Kind::NotProjected | Kind::ProjectionMoved));
         if is_ambiguous && self.is_retired(&route, artifact_id).await {
             self.shared().recent_writes().forget(artifact_id);
-            return if needs_others { Err(self.unconfirmed(&route, error.attempts())) } else { Ok(()) };
+            // A node answers `not-projected` only once enough disks have the retirement.
+            let is_confirmed = !needs_others || error.kind() == Some(Kind::NotProjected);
+            return if is_confirmed { Ok(()) } else { Err(self.unconfirmed(&route, error.attempts())) };
         }
         if error.outcome() == Outcome::Applied {
             self.shared().recent_writes().forget(artifact_id);

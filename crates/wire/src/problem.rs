@@ -121,10 +121,10 @@ kinds! {
     NotJson = "not-json", 400, "The body is not JSON";
     /// A header or a query parameter is not valid; `detail` names it.
     BadRequest = "bad-request", 400, "The request is not valid";
-    /// The request has no API token, or one that this node does not know.
-    Unauthenticated = "unauthenticated", 401, "A valid API token is required";
-    /// The API token is valid, but does not have the scope for this request.
-    Forbidden = "forbidden", 403, "The API token lacks the scope";
+    /// The request has no token, or one that is unknown or has failed a check; `detail` names it.
+    Unauthenticated = "unauthenticated", 401, "A valid token is required";
+    /// The token is valid, but does not have the scope for this request, or matches no rule of its issuer.
+    Forbidden = "forbidden", 403, "The token lacks the scope";
     /// The path is not part of the API.
     NoSuchRoute = "no-such-route", 404, "No such route";
     /// The artifact does not exist, was retired, or has not reached this node yet.
@@ -237,8 +237,8 @@ kinds! {
     NotYetReplicated = "not-yet-replicated", 504, "The transition is not visible here yet";
     /// The ledger did not decide in time. Send the same request again to learn the result.
     OutcomeUnknown = "outcome-unknown", 504, "The outcome is not known yet";
-    /// A transition is stored, but fewer members than requested have it on disk. Or a node cannot leave yet, because no other member has all of its data.
-    UnderReplicated = "under-replicated", 504, "Too few members have the transition";
+    /// A transition or a retirement is stored, but fewer members or regions than requested have it on disk. Or a node cannot leave yet, because no other member has all of its data.
+    UnderReplicated = "under-replicated", 504, "Too few disks have the write";
     /// The node accepts writes again when there is room.
     DiskFull = "disk-full", 507, "The disk of the node is full";
     /// The data of the tenant has reached a configured limit.

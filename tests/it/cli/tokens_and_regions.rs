@@ -73,7 +73,7 @@ fn a_mirror_does_not_mix_tenants_when_its_token_file_changes() {
     let file = folder.path().join("mirror.db");
     post(&node, &transition("of-acme", "t-1", "s", &[]));
     let of_other = transition("of-other", "t-1", "s", &[]).to_string();
-    run_with(&node.url, &["post", "-", "--token", OTHER_TOKEN], &of_other).json();
+    assert_eq!(run_with(&node.url, &["post", "-", "--token", OTHER_TOKEN], &of_other).code, 0);
     let token_file = rotate(folder.path(), TOKEN);
     let mut mirror = Background::start(with_token_file(&node, &token_file, &["mirror", "--sqlite", text(&file)]));
     assert!(mirror.line().is_some());

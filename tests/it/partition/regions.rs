@@ -6,7 +6,7 @@ use plimsoll_tests::cli;
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::node::Answer;
 use plimsoll_tests::trace::transition;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::cluster;
 use super::ledger::{ask, form};
@@ -30,6 +30,8 @@ fn later_regions_say_for_whom_they_wait_and_serve_nothing_until_the_first_is_the
         get(&cluster, 2, "/startupz"),
         get(&cluster, 2, "/projections/spec/cursor"),
         get(&cluster, 2, "/projections"),
+        get(&cluster, 2, "/activity"),
+        get(&cluster, 2, "/directives"),
         cluster.post(2, &transition("spec", "t-1", "draft", &[])),
         ask(&cluster, 2, ("POST", "/cluster/ledger"), &[], &Value::Null),
     ];
@@ -89,12 +91,45 @@ fn what_two_regions_have_acknowledged_survives_the_loss_of_its_region() {
 }
 
 #[test]
+fn once_a_node_with_a_new_disk_has_passed_its_startup_probe_another_voter_can_stop() {
+    let Some(cluster) = cluster("the startup probe after a lost disk", &["eu", "us", "ap"], &[]) else { return };
+    cluster.start_all();
+    form(&cluster);
+    let survives_a_stop = |key: &str| {
+        cluster.kill(2);
+        let put = || {
+            ask(&cluster, 1, ("PUT", &format!("/directives/{key}")), &[("idempotency-key", key)], &json!({"goal": key}))
+        };
+        until("the other two take a write", || put().status < 300);
+        cluster.start(2);
+        until_started(&cluster, 2);
+    };
+    cluster.stop(3);
+    fs::remove_dir_all(cluster.data(3).join("ledger")).unwrap();
+    cluster.start(3);
+    until_started(&cluster, 3);
+    survives_a_stop("ledger");
+
+    let lost = cluster.status(3)["node_id"].as_str().unwrap().to_owned();
+    cluster.stop(3);
+    fs::remove_dir_all(cluster.data(3)).unwrap();
+    cluster.start_with_arguments(3, &["--bootstrap", "false"]);
+    until("the probe says what to do", || {
+        get(&cluster, 3, "/startupz").text.contains(&format!("plimsoll forget {lost}"))
+    });
+    let forget = || ask(&cluster, 1, ("DELETE", &format!("/cluster/members/{lost}")), &[], &Value::Null);
+    until("the lost member is forgotten", || forget().status == 204);
+    until_started(&cluster, 3);
+    survives_a_stop("disk");
+}
+
+#[test]
 fn the_startup_probe_waits_for_the_ledger_unless_the_node_is_cut_off() {
     let Some(cluster) = cluster("the startup probe", &["eu", "us", "ap"], &[]) else { return };
     cluster.start_all();
     form(&cluster);
     cluster.stop(3);
-    let body = serde_json::json!({"goal": "Log in."});
+    let body = json!({"goal": "Log in."});
     until("two voters take a write", || {
         ask(&cluster, 1, ("PUT", "/directives/login"), &[("idempotency-key", "login")], &body).status < 300
     });

@@ -346,7 +346,7 @@ Examples:
         #[arg(long)]
         watch: bool,
     },
-    /// List the members of the cluster with their addresses
+    /// List the members of the cluster with their addresses and versions
     ///
     /// Needs an API token with the scope admin.
     #[command(after_help = "\

@@ -143,12 +143,19 @@ pub(crate) async fn forget(client: &Client, node_id: &str, printer: &mut Printer
 
 fn members_table(status: &ClusterStatus) -> String {
     let peer = status.peer.clone().unwrap_or_else(|| NOTHING.to_owned());
-    let here = [status.node_id.clone(), status.region.clone(), peer, "this node".to_owned(), status.state.clone()];
+    let here = [
+        status.node_id.clone(),
+        status.region.clone(),
+        peer,
+        "this node".to_owned(),
+        status.state.clone(),
+        status.version.clone(),
+    ];
     let member = |member: &ClusterMember| {
-        let ClusterMember { node_id, region, peer, http, state, .. } = member.clone();
-        [node_id, region, peer, http, state]
+        let ClusterMember { node_id, region, peer, http, state, version, .. } = member.clone();
+        [node_id, region, peer, http, state, version]
     };
-    let header = ["node", "region", "peer", "http", "state"].map(str::to_owned);
+    let header = ["node", "region", "peer", "http", "state", "version"].map(str::to_owned);
     table([header, here].into_iter().chain(status.members.iter().map(member)))
 }
 
@@ -375,11 +382,11 @@ n-3   us      down   us.example:7171  0.1.0    -                -      -        
     }
 
     #[test]
-    fn the_members_table_shows_peer_and_http_addresses() {
+    fn the_members_table_shows_addresses_and_versions() {
         let expected = "\
-node  region  peer             http             state
-n-1   eu      eu.example:7172  this node        ready
-n-2   us      us.example:7172  us.example:7171  alive";
+node  region  peer             http             state  version
+n-1   eu      eu.example:7172  this node        ready  0.1.0
+n-2   us      us.example:7172  us.example:7171  alive  0.1.0";
         assert_eq!(members_table(&status(vec![member("n-2")])), expected);
     }
 

@@ -82,7 +82,7 @@ pub(crate) async fn import(
                     found.origin.clone()
                 }
             };
-            (narrowed, Some(Saved { file, origin, token }))
+            (narrowed, Some(Saved { file, origin }))
         }
     };
     if arguments.refused.as_deref().is_some_and(|refused| is_same_file(refused, &arguments.file)) {
@@ -111,7 +111,6 @@ fn is_same_file(one: &Path, other: &Path) -> bool {
 struct Saved<'a> {
     file: &'a Path,
     origin: Origin,
-    token: &'a Token,
 }
 
 /// An import under way.
@@ -207,11 +206,7 @@ impl Import<'_> {
     /// refused line that the report has lost.
     fn reach(&mut self, position: Position) -> Result<(), Failure> {
         self.progress.position = position;
-        let Some(saved) = &mut self.saved else { return Ok(()) };
-        // After a rotation, the next run has only the new token.
-        if let Ok(identity) = saved.token.identity() {
-            saved.origin.bind_to(&identity);
-        }
+        let Some(saved) = &self.saved else { return Ok(()) };
         self.progress.report_bytes = self.report.sync()?;
         State::new(saved.origin.clone(), self.progress.clone()).save(saved.file)
     }

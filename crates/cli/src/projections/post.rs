@@ -17,8 +17,8 @@ use crate::printer::Printer;
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
 
-const UNCONFIRMED_RETIREMENT: &str = "The artifact is retired, and replication continues. To wait again, repeat the command \
-    without --if-match: that also retires any transition posted since.";
+const UNCONFIRMED_RETIREMENT: &str = "The artifact is retired, and replication continues. To wait again, repeat the command: \
+    `not-projected` then means that enough disks have the retirement.";
 
 pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut text = Vec::new();

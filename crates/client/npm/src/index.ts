@@ -26,5 +26,5 @@ export {
 export type { components, paths } from "./generated/api.js";
 export type { Options } from "./nodes.js";
 export { isPortable } from "./positions.js";
-export { isProblem, type Problem, ProblemError, type ProblemName, TokenError, UnansweredError } from "./problem.js";
+export { isProblem, type Problem, ProblemError, type ProblemName, UnansweredError } from "./problem.js";
 export { isOlder } from "./versions.js";

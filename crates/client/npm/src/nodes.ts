@@ -3,7 +3,7 @@
 import type { Ack } from "./ack.js";
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { isProblem, ProblemError, readProblem, TokenError, UnansweredError } from "./problem.js";
+import { isProblem, ProblemError, readProblem, UnansweredError } from "./problem.js";
 
 /** How a client is made. */
 export interface Options {
@@ -171,17 +171,12 @@ export class Nodes {
 }
 
 async function authorize(headers: Headers, token: Options["token"]): Promise<void> {
-  let secret: string | undefined;
-  try {
-    secret = typeof token === "function" ? await token() : token;
-  } catch (cause) {
-    throw new TokenError(`cannot get a token: ${cause instanceof Error ? cause.message : cause}`, { cause });
-  }
+  const secret = typeof token === "function" ? await token() : token;
   try {
     if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
   } catch {
     // The error of `Headers` quotes the token.
-    throw new TokenError("the token has a character that no header may have");
+    throw new TypeError("the token has a character that no header may have");
   }
 }
 

@@ -43,11 +43,6 @@ export class UnansweredError extends Error {
   override readonly name = "UnansweredError";
 }
 
-/** There is no usable token, so the request was not sent. If the `token` function has failed, its error is the `cause`. */
-export class TokenError extends Error {
-  override readonly name = "TokenError";
-}
-
 /** Whether an error is a problem of this name. */
 export function isProblem<Name extends ProblemName>(
   error: unknown,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { isProblem, Plimsoll, TokenError } from "@plimsoll/client";
+import { isProblem, Plimsoll } from "@plimsoll/client";
 import { problem, scripted } from "./scripted.js";
 
 const expired = () => problem(401, "unauthenticated");
@@ -48,16 +48,15 @@ test("the feed resumes with the next token", async () => {
   assert.deepEqual(node.sent("last-event-id"), [null, "p-1", "p-1"]);
 });
 
-test("a failure of the token function is named, and no error shows a token", async () => {
+test("an error of the token function reaches the caller, and no error shows a token", async () => {
   const read = (token) => new Plimsoll({ ...scripted([]).options, token }).cursor("a");
   const cause = new Error("the issuer is down");
-  const expected = { name: "TokenError", message: "cannot get a token: the issuer is down", cause };
   await assert.rejects(
     read(() => Promise.reject(cause)),
-    expected,
+    (error) => error === cause,
   );
   await assert.rejects(
     read("open\nsesame"),
-    (error) => error instanceof TokenError && !inspect(error).includes("sesame"),
+    (error) => error instanceof TypeError && !inspect(error).includes("sesame"),
   );
 });

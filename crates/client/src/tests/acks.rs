@@ -49,13 +49,22 @@ async fn an_under_replicated_line_fails_its_batch_without_a_retry() {
 async fn a_retirement_without_its_acknowledgement_is_no_success() {
     let gone = || Reply::problem(Kind::NotProjected);
     let too_few = vec![probe_passes(), Reply::problem(Kind::UnderReplicated)];
-    let response_lost = vec![probe_passes(), Reply::Drop, probe_passes(), gone(), gone()];
+    let response_lost =
+        vec![probe_passes(), Reply::Drop, probe_passes(), Reply::problem(Kind::ProjectionMoved), gone()];
     for script in [too_few, response_lost] {
         let node = Node::new(script);
         let error = in_two_regions(&node).delete("a", Some(TOKEN)).await.unwrap_err();
         assert_eq!((error.kind(), error.outcome()), (Some(Kind::UnderReplicated), Outcome::Applied));
         node.finished();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retirement_whose_response_was_lost_is_confirmed_by_the_404_of_its_retry() {
+    let gone = || Reply::problem(Kind::NotProjected);
+    let node = Node::new([probe_passes(), Reply::Drop, probe_passes(), gone(), gone()]);
+    in_two_regions(&node).delete("a", Some(TOKEN)).await.unwrap();
+    node.finished();
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,13 +1,13 @@
 //! Decides whether a node that has started has its part in the ledger back, so that a rollout may go on to the next node.
 //!
-//! The node waits only for what it could have. If no member that it reaches has a leader, as in a region that is cut off, there is
-//! nothing to rejoin, and the node has to serve projections all the same.
+//! A pod serves nothing while it waits, so it waits only briefly for what is out of its hands. If no member that it reaches has a leader, as
+//! in a region that is cut off, there is nothing to rejoin. And a region that is lost must not keep the others from restarting.
 
 use std::time::Duration;
 
 use super::peer_status::{self, PeerStatus};
 use super::read_index;
-use super::seat::VOTERS;
+use super::seat::{Seat, VOTERS};
 use super::shared::Shared;
 use super::status::LedgerState;
 
@@ -17,26 +17,43 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// For this long after the start, a missing leader may be an election: this node may have been the leader.
 const ELECTION_GRACE: Duration = Duration::from_secs(20);
 
+/// For this long after the start, a voter that is down may only be restarting.
+const VOTER_GRACE: Duration = Duration::from_mins(2);
+
 /// What this node still lacks, if anything.
 pub(super) async fn obstacle(shared: &Shared) -> Option<String> {
-    let peers = peer_status::poll(shared, shared.other_members(), POLL_TIMEOUT).await;
-    let state = shared.state();
-    let is_waiting = match state {
-        LedgerState::Ready => return obstacle_with_leader(shared, &peers).await,
-        LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged => true,
-        LedgerState::None => peers.iter().any(|peer| peer.seat.is_some()),
-        LedgerState::Forming | LedgerState::NoMajority => {
-            peers.iter().any(|peer| peer.leader.is_some()) || shared.clock.uptime() < ELECTION_GRACE
-        }
+    let (state, members) = (shared.state(), shared.other_members());
+    let obstacle = format!("at this node the ledger is {state}");
+    if matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged) {
+        return Some(obstacle);
+    }
+    let peers = peer_status::poll(shared, members.iter().copied(), POLL_TIMEOUT).await;
+    let is_early = shared.clock.uptime() < ELECTION_GRACE;
+    let is_waiting = match shared.seat.get() {
+        Some(seat) if state == LedgerState::Ready => return obstacle_with_leader(shared, &seat, &peers).await,
+        Some(_) => peers.iter().any(|peer| peer.leader.is_some()) || is_early,
+        None => peers.iter().any(|peer| peer.seat.is_some()) || (is_early && peers.len() < members.len()),
     };
-    is_waiting.then(|| format!("at this node the ledger is {state}"))
+    is_waiting.then_some(obstacle)
 }
 
-async fn obstacle_with_leader(shared: &Shared, peers: &[PeerStatus]) -> Option<String> {
-    let (Ok(()), Some(seat)) = (read_index::catch_up(shared).await, shared.seat.get()) else {
+async fn obstacle_with_leader(shared: &Shared, seat: &Seat, peers: &[PeerStatus]) -> Option<String> {
+    if read_index::catch_up(shared).await.is_err() {
         return Some("this node has not caught up with the leader of the ledger".to_owned());
-    };
+    }
+    let voters = seat.voters().all();
     let seated = 1 + peers.iter().filter(|peer| peer.is_in(seat.id.ledger)).count();
-    let has_all_voters = seat.voters().all().len() == VOTERS && seat.has_several_committed_voters();
-    (seated >= VOTERS && !has_all_voters).then(|| "the ledger does not have three voters again yet".to_owned())
+    if seated >= VOTERS && !(voters.len() == VOTERS && seat.has_several_committed_voters()) {
+        return Some("the ledger does not have three voters again yet".to_owned());
+    }
+    voters.into_iter().filter(|(voter, _)| *voter != seat.id.seat).find_map(|(voter, node)| {
+        let peer = peers.iter().find(|peer| peer.node == node);
+        let has_other_seat =
+            node == shared.node || peer.is_some_and(|peer| peer.seat.is_none_or(|own| own.seat != voter));
+        if has_other_seat {
+            return Some(format!("the voter {node} has lost its copy of the ledger, and is not replaced yet"));
+        }
+        let is_awaited = peer.is_none_or(|peer| peer.leader.is_none()) && shared.clock.uptime() < VOTER_GRACE;
+        is_awaited.then(|| format!("the voter {node} does not vote"))
+    })
 }

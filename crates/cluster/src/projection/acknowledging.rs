@@ -127,9 +127,11 @@ struct Question {
 }
 
 /// The questions about some facts, in their order. Earlier releases are asked by key, as is every member for a fact that is purged here.
+/// All tombstones of an artifact have one key, so they are never asked for by key, and an earlier release cannot confirm them this way.
 fn questions(context: &Context, keys: &[FactKey]) -> Result<Vec<Question>, ReadError> {
     let stored: Option<Vec<StoredFact>> = context.projections.facts_by_key(keys)?.into_iter().collect();
-    let Some(stored) = stored.filter(|_| !earlier_releases::has_any(context)) else {
+    let has_tombstone = |stored: &[StoredFact]| stored.iter().any(|stored| stored.fact.transition().is_none());
+    let Some(stored) = stored.filter(|stored| has_tombstone(stored) || !earlier_releases::has_any(context)) else {
         let by_key = |keys: &[FactKey]| Question { path: "held", frame: encode_ask_held(keys), facts: keys.len() };
         return Ok(keys.chunks(HELD_MAX).map(by_key).collect());
     };

@@ -6,6 +6,7 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use super::visit::Visit;
 use crate::http::app::stopped;
 use crate::http::concurrency_limits::Permit;
 use crate::http::response::event_stream;
+use crate::http::scopes::Need;
 use crate::repositories::followed;
 
 /// The script takes a node for gone if it misses two heartbeats.
@@ -47,18 +49,18 @@ const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// The stream of a page. A visitor who has to sign in gets the form, and the end.
+/// The stream of a page. A visitor who has to sign in, now or when the token ends, gets the form, and the end.
 pub(super) async fn follow(visit: Visit) -> Response {
-    let app = visit.api.console.app.clone();
+    let (app, visit) = (visit.api.console.app.clone(), Arc::new(visit));
     let admitted =
         visit.admit().and_then(|caller| Ok((app.requests.limits.event_streams.acquire_as(&caller)?, caller)));
     let follower = match admitted {
-        Ok((permit, caller)) => Follower::new(visit, &caller.tenant, permit),
+        Ok((permit, caller)) => Follower::new(Arc::clone(&visit), &caller.tenant, permit),
         // A script cannot see the status of a stream that fails.
         Err(error) if matches!(error.problem.status, 429 | 503) => {
             return event_stream("event: busy\ndata:\n\n".into());
         }
-        Err(_) => return event_stream(format!("{}event: end\ndata:\n\n", page_event(&visit.render().await)).into()),
+        Err(_) => return event_stream(last_page(visit).await.into()),
     };
     let pages = stream::unfold(follower, async |mut follower| Some((follower.next_page().await, follower)));
     let heartbeats = stream::repeat(()).then(async |()| {
@@ -66,8 +68,14 @@ pub(super) async fn follow(visit: Visit) -> Response {
         "event: heartbeat\ndata:\n\n".to_owned()
     });
     let mut stopping = app.stopping.clone();
-    let events = stream::select(pages, heartbeats).take_until(async move { stopped(&mut stopping).await });
+    let revoked = visit.api.console.sessions.revoked(&visit.api.headers, Need::READ_PROJECTIONS);
+    let events = stream::select(pages, heartbeats).take_until(revoked).chain(stream::once(last_page(visit)));
+    let events = events.take_until(async move { stopped(&mut stopping).await });
     event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
+}
+
+async fn last_page(visit: Arc<Visit>) -> String {
+    format!("{}event: end\ndata:\n\n", page_event(&visit.render().await))
 }
 
 /// As a JSON string, the page is one line.
@@ -76,7 +84,7 @@ fn page_event(page: &str) -> String {
 }
 
 struct Follower {
-    visit: Visit,
+    visit: Arc<Visit>,
     artifacts: watch::Receiver<Progress>,
     ledger: Option<watch::Receiver<LedgerProgress>>,
     histories: Vec<watch::Receiver<followed::View>>,
@@ -104,7 +112,7 @@ impl Rendering {
 }
 
 impl Follower {
-    fn new(visit: Visit, tenant: &TenantId, permit: Permit) -> Self {
+    fn new(visit: Arc<Visit>, tenant: &TenantId, permit: Permit) -> Self {
         let app = &visit.api.console.app;
         visit.api.console.live_pages.fetch_add(1, Ordering::Relaxed);
         let (artifacts, ledger) =

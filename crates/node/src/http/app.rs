@@ -97,6 +97,7 @@ impl App {
 
     /// Refuses a request for products beside the projection store, unless all of them run.
     pub(crate) fn require(&self, products: &[Product]) -> Result<(), ApiError> {
+        self.require_cluster()?;
         let trouble = if self.runs_only_projections {
             Some("this node was started with `--only projections`: ask a node that was started without it".to_owned())
         } else {
@@ -106,7 +107,7 @@ impl App {
         trouble.map_or(Ok(()), |detail| Err(ApiError::new(Kind::ProductUnavailable, detail).retry_after(STORE_RETRY)))
     }
 
-    /// Refuses a request for projections while the node waits for its cluster: it would answer 404 for artifacts that exist.
+    /// Refuses a request for data while the node waits for its cluster: it would answer 404 for what exists.
     pub(crate) fn require_cluster(&self) -> Result<(), ApiError> {
         self.cluster.as_ref().and_then(Cluster::awaited_cluster).map_or(Ok(()), |wait| Err(ApiError::not_ready(wait)))
     }

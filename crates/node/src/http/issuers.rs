@@ -2,7 +2,7 @@
 //!
 //! A node checks a token locally, against the [`keys`] that [`fetching`] has brought from the configured addresses. The rules in
 //! [`options`] then turn its claims into a tenant, scopes and an author. A signature costs more than a whole read of a cursor, so tokens
-//! that have passed are remembered until they expire, or the keys change.
+//! that have passed are remembered. Their expiry, and whether the keys have changed, is still checked for each request.
 
 pub(crate) mod fetching;
 mod issuer;

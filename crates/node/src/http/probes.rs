@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::consensus::LedgerState;
+use plimsoll_cluster::consensus::{Consensus, LedgerState};
+use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::http::v1::{Health, Readiness};
 use plimsoll_wire::problem::Kind;
@@ -78,7 +79,7 @@ async fn readyz(app: App) -> Response {
 ///
 /// Stop the next node only after this has answered 200: the node has caught up with both planes, and three members vote again. A node
 /// that has lost the ledger keeps answering 503. If no member that it reaches has a leader, as in a region that is cut off, it answers
-/// 200 from 20 seconds after its start. After the first 200 the answer no longer changes.
+/// 200 from 20 seconds after its start. For a voter that is down it waits two minutes. After the first 200 the answer no longer changes.
 #[utoipa::path(
     get,
     path = "/startupz",
@@ -111,10 +112,27 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
         }
     }
     match &app.ledger {
-        Some(ledger) => ledger.rollout_obstacle().await,
+        Some(ledger) => match app.cluster.as_ref().and_then(|cluster| replaced_voter(cluster, ledger)) {
+            Some(voter) => {
+                Some(format!("a new node has the address of the voter {voter}: run `plimsoll forget {voter}`"))
+            }
+            None => ledger.rollout_obstacle().await,
+        },
         None if app.runs_only_projections => None,
         None => Some("this node cannot take part in the ledger: see its log".to_owned()),
     }
+}
+
+/// A voter whose disk was replaced. It stays a voter until an operator removes it, so only two vote.
+fn replaced_voter(cluster: &Cluster, ledger: &Consensus) -> Option<NodeId> {
+    let status = ledger.status().ok().filter(|status| status.state == LedgerState::Ready)?;
+    let (connected, absent): (Vec<_>, Vec<_>) = cluster.members().into_iter().partition(|member| member.is_connected);
+    let taken: Vec<_> =
+        connected.iter().map(|status| &status.member).chain([cluster.here()]).map(|member| &member.peer).collect();
+    let mut absent = absent.iter().filter(|status| !status.is_gone).map(|status| &status.member);
+    absent
+        .find(|member| status.voters.contains(&member.node) && taken.contains(&&member.peer))
+        .map(|member| member.node)
 }
 
 /// An answer that no cache keeps: it is about this moment.

@@ -123,11 +123,6 @@ impl Origin {
         Self { node_id, others, token_digest }
     }
 
-    /// Replaces the identity of the token.
-    pub(super) fn bind_to(&mut self, identity: &str) {
-        self.token_digest = token_digest(&self.node_id, identity);
-    }
-
     fn node_ids(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.node_id).chain(&self.others).map(String::as_str)
     }

@@ -1,6 +1,5 @@
 //! `GET /events`: the events of the ledger, in order, from any node.
 
-use crate::http::scopes::Scope;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -30,6 +29,7 @@ use crate::http::freshness::STALENESS_MS;
 use crate::http::ledger::{Reading, age_of, disk_hangs, ledger_of};
 use crate::http::page::Limit;
 use crate::http::response::{HEARTBEAT, event_stream};
+use crate::http::scopes::Scope;
 
 /// How long a request at the end of the events waits for the next one, if it says nothing else.
 const WAIT: Duration = Duration::from_secs(30);

@@ -25,7 +25,6 @@ use crate::http::response::json;
 )]
 pub(super) async fn post_ledger(app: App, _: Operator, _: NoQuery) -> Result<Response, ApiError> {
     let ledger = ledger_of(&app)?;
-    app.require_cluster()?;
     if app.cluster.as_ref().is_some_and(|cluster| !cluster.is_ready() || !cluster.knows_members()) {
         let detail = "the node has not reached all members yet, and all have to agree";
         return Err(ApiError::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY));

@@ -42,7 +42,9 @@ impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TenantReader {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        Ok(Self(app.authorize(&head.headers, Scope::Read)?.tenant))
+        let caller = app.authorize(&head.headers, Scope::Read)?;
+        app.require_cluster()?;
+        Ok(Self(caller.tenant))
     }
 }
 

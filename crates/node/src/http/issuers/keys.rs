@@ -10,15 +10,15 @@ use serde_json::Value;
 pub(super) struct KeySet(Vec<(Jwk, DecodingKey)>);
 
 impl KeySet {
-    /// Leaves out the keys that it cannot use: real sets also have keys for encryption, and curves of all kinds.
+    /// Leaves out the keys that it cannot use: real sets also have keys for encryption, and curves of all kinds. An empty set is
+    /// valid: the issuer has withdrawn its keys.
     pub(super) fn parse(document: &[u8]) -> Result<Self, String> {
         #[derive(Deserialize)]
         struct Document {
             keys: Vec<Value>,
         }
         let Document { keys } = serde_json::from_slice(document).map_err(|_| "the answer is no JWK set")?;
-        let usable: Vec<_> = keys.into_iter().filter_map(usable).collect();
-        if usable.is_empty() { Err("the set has no public key for signatures".to_owned()) } else { Ok(Self(usable)) }
+        Ok(Self(keys.into_iter().filter_map(usable).collect()))
     }
 
     pub(super) const fn len(&self) -> usize {

@@ -24,7 +24,7 @@ const URL_BYTES_MAX: usize = 512;
 /// The most bytes of an author in the ledger. A longer claim is cut, and ends in `…`.
 const AUTHOR_BYTES_MAX: usize = 64;
 
-/// All tokens that pass the checks have the same values in these claims, so they tell nobody apart.
+/// Every valid token has the issuer and the audience, so a rule on these claims alone would match all tokens.
 const COMMON_CLAIMS: [&str; 2] = ["iss", "aud"];
 
 /// The payload of a JWT.
@@ -171,7 +171,7 @@ fn short_text(text: &str) -> Result<String, String> {
     }
 }
 
-/// Whoever can change the keys on their way can sign any token.
+/// Keys need TLS: an attacker who replaces them in transit can sign any token.
 pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
     let is_loopback = |host: &str| {
         host == "localhost"

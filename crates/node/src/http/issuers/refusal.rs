@@ -32,7 +32,7 @@ pub(crate) enum Refusal {
     Signature,
     #[error("the token is for another audience: its claim `aud` must have {0:?}")]
     Audience(String),
-    #[error("the token has expired at {:.19}Z; at this node it is {:.19}Z", at.to_text(), now.to_text())]
+    #[error("the token expired at {:.19}Z; at this node it is {:.19}Z", at.to_text(), now.to_text())]
     Expired { at: UnixNanos, now: UnixNanos },
     #[error("the token is not valid before {:.19}Z; at this node it is {:.19}Z", until.to_text(), now.to_text())]
     NotYetValid { until: UnixNanos, now: UnixNanos },

@@ -6,7 +6,6 @@
 //! pass over a block which is none, and its `id` with it. One more follows the last change of a burst, once all members have promised its
 //! time: with that position, no other member repeats the burst.
 
-use crate::http::scopes::Need;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -31,6 +30,7 @@ use crate::http::documented_problems::OfChanges;
 use crate::http::error::ApiError;
 use crate::http::extract::{ProjectionReader, Query, any_text, parameters};
 use crate::http::response::{HEARTBEAT, event_stream};
+use crate::http::scopes::Need;
 
 /// Between two looks at the feed where little happens, and between two pages of a backlog.
 const PAGE_PAUSE: Duration = Duration::from_millis(10);

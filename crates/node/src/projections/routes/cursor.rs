@@ -195,6 +195,7 @@ pub(crate) fn fast_path(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Res
         return None;
     }
     let caller = app.access.authorize_projections(headers).ok()?;
+    app.require_cluster().ok()?;
     let cursor = app.projections.cached_cursor(&caller.tenant, &segment_text(segment)?)?;
     app.rate_limits.check(&caller).ok()?;
     Some(cursor_response(&cursor))

@@ -44,7 +44,7 @@ const HANGS: &str = "buildrunner-fake=build-hang";
 const NEVER_STARTS: &str = "buildrunner-fake=trigger-error";
 
 const CONFIG: &str = r#"
-tokens = "acme:all:read+write+admin,acme:reader:read,acme:writer:write,other:other"
+tokens = "acme:all:read+write+admin,acme:reader:read,acme:writer:write,acme:page:projections:read+projections:write,other:other"
 validation.queues = [
     { tenant = "acme", name = "m/main", git = "fake", runner = "fake", poll_s = 0 },
     { tenant = "acme", name = "open", git = "fake", runner = "fake", poll_s = 0, open_ingest = true },

@@ -15,7 +15,7 @@ async fn a_refusal_names_the_check_that_has_failed_and_never_has_the_token() {
     let with_header =
         |header: Value, signature: &str| format!("{}.{}.{signature}", encoded(header.to_string()), parts[1]);
     let cases = [
-        (key.token(&json!({"exp": NOW})), 401, "has expired at 2026-04-12T13:20:00Z"),
+        (key.token(&json!({"exp": NOW})), 401, "expired at 2026-04-12T13:20:00Z"),
         (key.token(&json!({"exp": null})), 401, "`exp` is missing"),
         (key.token(&json!({"exp": "never"})), 401, "`exp` is missing or malformed"),
         (key.token(&json!({"nbf": NOW + 300})), 401, "not valid before"),
@@ -182,7 +182,9 @@ async fn a_console_session_lasts_as_long_as_its_token_and_needs_the_scope_read()
     let large = key.token(&json!({"padding": "x".repeat(4_000)}));
     assert!(text_of(sign_in(&large).await).await.contains("too long for the cookie"));
 
-    sleep(Duration::from_secs(600)).await;
+    let live = Request::get("/console/artifacts").header("cookie", cookie).header("accept", "text/event-stream");
+    let events = text_of(node.api.call(live.body(Body::empty()).unwrap()).await.unwrap()).await;
+    assert!(events.contains("it has expired") && events.ends_with("event: end\ndata:\n\n"), "{events}");
     assert_eq!(visit(cookie).await, 401);
-    assert!(text_of(sign_in(&token).await).await.contains("has expired"));
+    assert!(text_of(sign_in(&token).await).await.contains("expired at"));
 }

@@ -47,15 +47,17 @@ async fn a_rotation_is_also_picked_up_if_keys_have_no_id() {
 
 #[tokio::test(start_paused = true)]
 async fn a_withdrawn_key_ends_its_tokens_and_their_streams_within_a_quarter_of_an_hour() {
-    let [leaked, new] = ["leaked", "new"].map(Key::new);
-    let server = Server::with(&[leaked.jwk()]);
-    let (node, started, token) = (Node::start(&server), Instant::now(), lasting(&leaked));
-    let changes = node.begin(Request::get("/projections/changes"), &token, Body::empty()).await;
-    assert_eq!(changes.status(), 200);
-    server.publish(&[new.jwk()]);
-    text_of(changes).await;
-    assert!((900..=910).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
-    assert_eq!(node.status(&token).await, 401);
+    let leaked = Key::new("leaked");
+    for remaining in [vec![Key::new("new").jwk()], Vec::new()] {
+        let server = Server::with(&[leaked.jwk()]);
+        let (node, started, token) = (Node::start(&server), Instant::now(), lasting(&leaked));
+        let changes = node.begin(Request::get("/projections/changes"), &token, Body::empty()).await;
+        assert_eq!(changes.status(), 200);
+        server.publish(&remaining);
+        text_of(changes).await;
+        assert!((900..=910).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+        assert_eq!(node.status(&token).await, 401);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -65,7 +67,7 @@ async fn the_keys_outlast_every_failure_of_the_issuer_which_status_and_metrics_s
     let node = Node::start(&server);
     let issuers = node.app.access.issuers();
     assert_eq!((node.status(&lasting(&key)).await, issuers.trouble()), (200, None));
-    let failures = [Some((503, "{}")), Some((200, "<html>")), Some((200, r#"{"keys": []}"#)), Some((302, "")), None];
+    let failures = [Some((503, "{}")), Some((200, "<html>")), Some((200, "{}")), Some((302, "")), None];
     for failure in failures {
         server.0.lock().keys = failure.map(|(status, body)| (status, body.to_owned()));
         sleep(Duration::from_mins(16)).await;

@@ -180,3 +180,11 @@ async fn a_list_checks_its_arguments_and_its_token() {
     let lagging = with_requests(1).await;
     assert_eq!(list(&lagging, next).await, Err(Code::Unavailable));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_scopes_of_projections_open_no_call() {
+    let fixture = Fixture::start().await;
+    fixture.push("first").await;
+    assert_eq!(fixture.ingest("page", ordinary(QUEUE)).await, Err(Code::PermissionDenied));
+    assert_eq!(fixture.history("page", QUEUE, &id(1)).await, Err(Code::PermissionDenied));
+}
