@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md explains how to install this chart.
+# docs/operate/kubernetes.md explains how to install this chart, and docs/operate/regions.md how to join several Kubernetes clusters.
 
 image:
   # Required: there is no published image. Build deploy/container/Containerfile, and push it to your registry.
@@ -12,6 +12,20 @@ image:
 # From 3 to 10.
 replicas: 3
 
+# The region of all pods of this release.
+region: ""
+
+# For one store over several Kubernetes clusters, with one release in each.
+peers:
+  # All nodes reach a pod of this release at <pod>.<domain>:7172. Without it, at a name that only this Kubernetes cluster knows.
+  domain: ""
+  # HOST:PORT of at least one pod in each other region. The list may include pods of this release.
+  seeds: []
+  # Whether each pod gets a Service of type LoadBalancer for port 7172, with its name in an annotation for external-dns.
+  loadBalancers: false
+  # For those Services, or without them for the headless Service <name>-peers.
+  annotations: {}
+
 # The Secret with API tokens. Its key `tokens` has the form of PLIMSOLL_TOKENS. The keys `admin` and `backup` each repeat the secret of a token with that scope.
 tokensSecret: plimsoll-tokens
 
@@ -23,12 +37,14 @@ tls:
   # More names for the certificate of cert-manager, such as that of a load balancer.
   extraNames: []
 
-# Settings of the nodes, as TOML: see docs/reference/settings.md. The chart sets data_dir, the addresses, seed and the certificates.
+# Settings of the nodes, as TOML: see docs/reference/settings.md. The chart sets data_dir, the addresses, seed, bootstrap and the certificates.
 config: ""
 # More environment variables of the nodes, as in a container. Use them for secret settings.
 env: []
 # A Secret whose keys appear as files in /etc/plimsoll/files, for settings such as git_token_file.
 filesSecret: ""
+# Whether the nodes get the token and the CA of their service account, to fetch the keys of the API server for [[issuers]].
+serviceAccountToken: false
 
 storage:
   size: 10Gi
@@ -49,12 +65,15 @@ backup:
   # For a bucket: a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, and AWS_ENDPOINT_URL unless it is Amazon S3.
   bucketSecret: ""
 
-# Pod 0 begins a cluster, empty or from `restore`, only while the ConfigMap <name>-bootstrap allows it. <name> is the name of the
-# release, with -plimsoll appended unless it contains plimsoll. With `auto`, hooks of Helm create the ConfigMap at the installation, and
-# delete it when the ledger is formed. With `manual` you do both: use that with `helm template` and Argo CD.
-bootstrap: auto
+# Pod 0 begins a cluster, empty or from `restore`, only if it starts while the ConfigMap <name>-bootstrap allows it. <name> is the
+# name of the release, with -plimsoll appended unless it contains plimsoll.
+#   auto    hooks of Helm create the ConfigMap at the installation, and delete it when the ledger is formed
+#   manual  you do both: use that with `helm template` and Argo CD
+#   never   the release only joins other regions, and forms no ledger
+# The default is `never` if there are peers.seeds, and otherwise `auto`.
+bootstrap: ""
 
-# Whether `helm upgrade` stops while a pod is down, as it could stop a second voter. It needs `bootstrap: auto`.
+# Whether `helm upgrade` stops while a pod of this release or a voter of any region is down. `bootstrap: manual` has no check.
 upgradeCheck: true
 
 restore:

@@ -1,15 +1,23 @@
 """Renders the Helm chart, and runs its pods as processes.
 
-No Kubernetes runs here. `Cluster` does the kubelet's part: each pod gets a network namespace, and each container a
-read-only root with its volumes. Scheduling, the order of updates and cert-manager itself are not tested.
+`Machine` runs containers as a kubelet would: each pod gets a network namespace, and each container a read-only root with
+its volumes. `Cluster` starts those of rendered manifests one by one, without Kubernetes.
 """
 
+import ctypes
+import http.client
+import itertools
 import json
 import os
 import re
 import shlex
 import shutil
+import signal
+import socket
+import ssl
 import subprocess
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
 
 import pytest
 import yaml
@@ -58,56 +66,120 @@ def pod_templates(manifests):
     return {kind: spec["template"] for kind, spec in specs.items() if "template" in spec}
 
 
-class Cluster:
-    """Runs the pods of a release as processes, to be used with `with`. Claims are folders in `claims`."""
+@contextmanager
+def containers_can_run():
+    for tool in ["unshare", "nsenter", "setpriv", "ip", "openssl"]:
+        if not shutil.which(tool):
+            cannot_run(f"{tool} is not on PATH")
+    probe = subprocess.run(["unshare", "--net", "--mount", "ip", "link", "add", "type", "veth"], check=False)
+    if os.geteuid() != 0 or probe.returncode != 0:
+        cannot_run("pods need root, for mount and network namespaces")
+    # The user of a container must be able to enter the folders of its root.
+    umask = os.umask(0o022)
+    try:
+        yield
+    finally:
+        os.umask(umask)
 
-    def __init__(self, folder, manifests, secrets, claims):
-        self.folder, self.manifests, self.claims = folder, manifests, claims
-        self.secrets = {"plimsoll-tokens": TOKENS, **secrets}
-        self.templates = pod_templates(manifests)
-        self.processes, self.nodes, self.networks = [], {}, {}
+
+class Network:
+    """A network namespace, which a process holds."""
+
+    def __init__(self):
+        pipe = subprocess.PIPE
+        self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=pipe, stdout=pipe)
+        assert self.holder.stdout.readline(), "cannot create a network namespace"
+        self.path = f"/proc/{self.holder.pid}/ns/net"
+        self.enter = ["nsenter", f"--net={self.path}"]
+        self.ip("link set lo up")
+
+    def ip(self, *commands):
+        subprocess.run([*self.enter, "ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
+
+    def socket(self):
+        """A socket stays in the namespace in which its thread has created it."""
+        setns = ctypes.CDLL(None).setns
+        with open("/proc/thread-self/ns/net") as own, open(self.path) as other:
+            assert setns(other.fileno(), 0) == 0
+            try:
+                return socket.socket()
+            finally:
+                assert setns(own.fileno(), 0) == 0
+
+    def https(self, address, path, *, method="GET", body=None, headers=None, trust=None, timeout=30):
+        """Returns the status and the JSON, or `None, None` without a response. `trust` is a CA's file and a name."""
+        context, name = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), address[0]
+        if trust:
+            context.load_verify_locations(trust[0])
+            name = trust[1]
+        else:
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        headers = {"Content-Type": "application/json", **(headers or {})}
+        try:
+            with self.socket() as plain, closing(http.client.HTTPConnection(name, address[1])) as connection:
+                plain.settimeout(timeout)
+                plain.connect(address)
+                connection.sock = context.wrap_socket(plain, server_hostname=name)
+                connection.request(method, path, body and json.dumps(body), headers)
+                response = connection.getresponse()
+                return response.status, json.loads(response.read() or "null")
+        except ssl.SSLCertVerificationError:
+            raise
+        except (OSError, http.client.HTTPException):
+            return None, None
+
+
+class Machine:
+    """Runs containers as processes, to be used with `with`. Claims are folders in `claims`."""
+
+    def __init__(self, folder, claims, subnet="10.0.0"):
+        self.folder, self.claims, self.subnet = folder, claims, subnet
+        self.address, self.numbers = f"{subnet}.254", itertools.count(1)
+        self.processes, self.networks, self.addresses, self.nodes = [], {}, {}, {}
 
     def __enter__(self):
         self.folder.mkdir()
         (self.folder / "hosts").touch()
         self.switch = self.new_network()
-        self.ip(self.switch, "link add switch up type bridge", "address add 10.0.0.254/24 dev switch")
+        self.switch.ip("link add switch up type bridge", f"address add {self.address}/24 dev switch")
         return self
 
     def __exit__(self, *_):
-        for process in self.processes:
-            process.kill()
-            process.wait()
+        self.kill()
         for log in sorted(self.folder.glob("*.log")):
             print(f"--- {log.name}\n{log.read_text()}")
 
-    def new_network(self):
-        """Returns the id of a process that holds a new network namespace."""
-        pipe = subprocess.PIPE
-        holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=pipe, stdout=pipe)
-        self.processes.append(holder)
-        assert holder.stdout.readline(), "cannot create a network namespace"
-        return holder.pid
+    def kill(self):
+        for process in self.processes:
+            process.kill()
+        for process in self.processes:
+            process.wait()
 
-    def ip(self, network, *commands):
-        command = ["nsenter", f"--net=/proc/{network}/ns/net", "ip", "-batch", "-"]
-        subprocess.run(command, input="\n".join(commands) + "\n", text=True, check=True)
+    def data(self, kind, name):
+        """The keys and values of a Secret or a ConfigMap, or `None` if it does not exist."""
+        raise NotImplementedError
+
+    def projected_files(self, sources):
+        raise NotImplementedError
+
+    def new_network(self):
+        network = Network()
+        self.processes.append(network.holder)
+        return network
 
     def schedule(self, pod):
-        """Gives a pod its network and, if it is a node, its DNS name."""
-        if pod in self.networks:
-            return
-        network, number = self.new_network(), len(self.processes)
-        address = f"10.0.0.{number}"
-        self.networks[pod] = network, address
-        self.ip(self.switch, f"link add pod{number} up master switch type veth peer name eth0 netns {network}")
-        self.ip(network, f"address add {address}/24 dev eth0", "link set eth0 up", "link set lo up")
-        service = self.manifests["StatefulSet", NAME]["spec"]["serviceName"]
-        assert self.manifests["Service", service]["spec"].get("publishNotReadyAddresses"), "the pod would have no name"
-        names = [
-            f"{self.networks[node][1]} {node}.{service}.{NAMESPACE}.svc\n" for node in PODS if node in self.networks
-        ]
-        (self.folder / "hosts").write_text("".join(names))
+        """Gives a pod a network with a new address."""
+        network, number = self.new_network(), next(self.numbers)
+        address = f"{self.subnet}.{number}"
+        self.switch.ip(f"link add pod{number} up master switch type veth peer name eth0 netns {network.holder.pid}")
+        network.ip(f"address add {address}/24 dev eth0", "link set eth0 up", f"route add default via {self.address}")
+        self.networks[pod], self.addresses[pod] = network, address
+
+    def publish(self, names):
+        """Stands in for DNS. Containers have mounted the file, so it changes in place."""
+        with (self.folder / "hosts").open("r+") as hosts:
+            hosts.write("".join(f"{address} {name}\n" for name, address in names.items()))
+            hosts.truncate()
 
     def volume(self, pod, spec, name):
         """The folder of a volume. It belongs to root and to the group `fsGroup`."""
@@ -115,12 +187,12 @@ class Cluster:
         folder, files, mode = self.folder / f"{name}-{pod}", {}, 0o644
         if "secret" in source:
             secret = source["secret"]
-            files = {item["path"]: self.secrets[secret["secretName"]][item["key"]] for item in secret["items"]}
-            mode = secret["defaultMode"]
+            data = self.data("Secret", secret["secretName"])
+            files, mode = {item["path"]: data[item["key"]] for item in secret["items"]}, secret["defaultMode"]
         elif "configMap" in source:
-            key = "ConfigMap", source["configMap"]["name"]
-            assert key in self.manifests or source["configMap"].get("optional"), "the pod would not start"
-            files = self.manifests[key]["data"] if key in self.manifests else {}
+            files = self.data("ConfigMap", source["configMap"]["name"])
+        elif "projected" in source and not folder.exists():
+            files = self.projected_files(source["projected"]["sources"])
         elif "persistentVolumeClaim" in source:
             folder = self.claims / source["persistentVolumeClaim"]["claimName"]
         if not folder.exists():
@@ -128,21 +200,12 @@ class Cluster:
             group = spec["securityContext"].get("fsGroup", 0)
             os.chown(folder, 0, group)
             folder.chmod(0o2775)
-            for path, text in files.items():
-                (folder / path).write_text(text)
-                (folder / path).chmod(mode)
+        for path, text in files.items():
+            # A test may be reading the file of an earlier pod of this name.
+            (new := folder / f"..{path}").write_text(text)
+            new.chmod(mode)
+            new.replace(folder / path)
         return folder
-
-    def set_bootstrap(self, data):
-        """Creates the ConfigMap, or deletes it if there is no data. Pods that have mounted it see the change."""
-        self.manifests = {key: manifest for key, manifest in self.manifests.items() if key != BOOTSTRAP}
-        if data:
-            self.manifests[BOOTSTRAP] = {"data": data}
-        for folder in self.folder.glob("bootstrap-*"):
-            for file in filter(os.path.isfile, folder.iterdir()):
-                file.unlink()
-            for path, text in data.items():
-                (folder / path).write_text(text)
 
     def variables(self, pod, container):
         variables = {"PATH": "/image:/usr/bin"}
@@ -151,17 +214,19 @@ class Cluster:
                 case {"value": value}:
                     value = re.sub(r"\$\((\w+)\)", lambda found: variables.get(found[1], found[0]), value)
                 case {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}:
-                    value = self.secrets[name][key]
+                    value = self.data("Secret", name)[key]
+                case {"valueFrom": {"configMapKeyRef": {"name": name, "key": key, "optional": True}}}:
+                    value = (self.data("ConfigMap", name) or {}).get(key)
                 case {"valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}:
                     value = pod
                 case _:
                     pytest.fail(f"cannot resolve {variable}")
-            variables[variable["name"]] = value
+            if value is not None:
+                variables[variable["name"]] = value
         return variables
 
     def start(self, pod, spec, container):
         """Starts a container. The machine's /usr stands in for the image, and tini is left out."""
-        self.schedule(pod)
         root = self.folder / f"{pod}.{container['name']}"
         mounts = [(f"/{name}", name, True) for name in ["usr", "bin", "lib", "lib64"] if os.path.exists(f"/{name}")]
         mounts += [(BINARY, "image/plimsoll", True), (self.folder / "hosts", "etc/hosts", True)]
@@ -185,82 +250,100 @@ class Cluster:
         setpriv = ["setpriv", *user, "--no-new-privs", "--pdeathsig=KILL"]
         steps.append(["exec", "chroot", root, *setpriv, "env", "-i", *variables, *command[2:]])
         script = " && ".join(shlex.join(map(str, step)) for step in steps)
-        network = ["nsenter", f"--net=/proc/{self.networks[pod][0]}/ns/net"]
+        unshare = [*self.networks[pod].enter, "unshare", "--mount", "--pid", "--kill-child"]
         with self.log(pod, container["name"]).open("a") as log:
-            process = subprocess.Popen(
-                [*network, "unshare", "--mount", "--pid", "--kill-child", "sh", "-c", script], stdout=log, stderr=log
-            )
+            process = subprocess.Popen([*unshare, "sh", "-c", script], stdout=log, stderr=log)
         self.processes.append(process)
         return process
 
     def log(self, pod, container):
         return self.folder / f"{pod}.{container}.log"
 
+    def probe(self, pod, container, name):
+        """Whether a probe passes. Like the kubelet, it does not verify the certificate."""
+        probe, get = container[name], container[name]["httpGet"]
+        assert get["scheme"] == "HTTPS"
+        (port,) = (port["containerPort"] for port in container["ports"] if port["name"] == get["port"])
+        status, _ = self.switch.https((self.addresses[pod], port), get["path"], timeout=probe["timeoutSeconds"])
+        return status == 200
+
+    def send(self, pod, path, *, token=TOKEN, headers=None, **options):
+        """Sends a request by the name of the Service, which leads to `pod`. Returns the status and the JSON."""
+        trust = self.folder / f"tls-{pod}/ca.pem", f"{NAME}.{NAMESPACE}.svc"
+        headers = {"Authorization": f"Bearer {token}", **(headers or {})}
+        return self.switch.https((self.addresses[pod], 7171), path, headers=headers, trust=trust, **options)
+
+    def request(self, pod, path, **options):
+        """The JSON of a request that has succeeded, or `None`."""
+        status, answer = self.send(pod, path, **options)
+        return answer if status in (200, 201) else None
+
+    def write_directive(self, pod, name, **options):
+        body = {"title": name, "goal": f"The text of {name}."}
+        put = {"method": "PUT", "headers": {"Idempotency-Key": name}, "body": body, **options}
+        until(f"{pod} writes {name}", lambda: self.request(pod, f"/directives/{name}", **put))
+
+    def wait_for_directive(self, pod, name, **options):
+        directive = until(f"{pod} has {name}", lambda: self.request(pod, f"/directives/{name}", **options))
+        assert directive["goal"] == f"The text of {name}."
+
+    def wait_until_waiting(self, pod):
+        """Waits until a node says that it is empty, and will begin no cluster."""
+
+        def waits():
+            status, answer = self.send(pod, "/readyz")
+            assert status != 200, f"{pod} has not waited"
+            return status == 503 and "it waits for a ready member" in (answer.get("trouble") or "")
+
+        until(f"{pod} waits", waits)
+
+
+class Cluster(Machine):
+    """Runs the pods of a rendered release, each when the test says so."""
+
+    def __init__(self, folder, manifests, secrets, claims):
+        super().__init__(folder, claims)
+        self.manifests, self.secrets = dict(manifests), {"plimsoll-tokens": TOKENS, **secrets}
+        self.templates = pod_templates(manifests)
+        self.spec = self.templates["StatefulSet"]["spec"]
+
+    def data(self, kind, name):
+        return self.secrets[name] if kind == "Secret" else self.manifests.get((kind, name), {}).get("data")
+
+    def start(self, pod, spec, container):
+        if pod not in self.addresses:
+            self.schedule(pod)
+            service = self.manifests["StatefulSet", NAME]["spec"]["serviceName"]
+            assert self.manifests["Service", service]["spec"].get("publishNotReadyAddresses"), "the pod has no name"
+            nodes = self.addresses.keys() & PODS
+            self.publish({f"{node}.{service}.{NAMESPACE}.svc": self.addresses[node] for node in nodes})
+        return super().start(pod, spec, container)
+
     def start_job(self, kind):
         spec = self.templates[kind]["spec"]
         return self.start(kind.lower(), spec, spec["containers"][0])
 
     def start_init(self, pod):
-        spec = self.templates["StatefulSet"]["spec"]
-        (container,) = spec["initContainers"]
-        self.log(pod, "join").unlink(missing_ok=True)
-        return self.start(pod, spec, container)
-
-    def keeps_waiting(self, pod, init, reason):
-        """Waits until the init container has looked for a cluster and has decided to go on. Returns its log."""
-        log = self.log(pod, "join")
-        until(f"{pod} has decided", lambda: init.poll() is not None or f"waiting {reason}" in log.read_text())
-        assert init.poll() is None, f"{pod} has not waited"
-        return log.read_text()
+        (container,) = self.spec["initContainers"]
+        return self.start(pod, self.spec, container)
 
     def start_node(self, pod):
-        spec = self.templates["StatefulSet"]["spec"]
-        self.nodes[pod] = self.start(pod, spec, spec["containers"][0])
+        self.nodes[pod] = self.start(pod, self.spec, self.spec["containers"][0])
 
     def stop_node(self, pod):
-        """Sends SIGTERM to the node, which is the child of `unshare`. The next pod of this name has a new address."""
-        process = self.nodes[pod]
-        subprocess.run(["sh", "-c", f"kill $(cat /proc/{process.pid}/task/{process.pid}/children)"], check=True)
-        succeeds(process)
-        del self.networks[pod]
-
-    def curl(self, *arguments):
-        command = ["nsenter", f"--net=/proc/{self.switch}/ns/net", "curl", "--noproxy", "*", "-fsS", "-m", "30"]
-        answer = subprocess.run([*command, *arguments], text=True, capture_output=True, check=False)
-        return answer.stdout if answer.returncode == 0 else None
+        """The next pod of this name has a new address."""
+        terminate(self.nodes[pod])
+        succeeds(self.nodes[pod])
+        del self.addresses[pod]
 
     def wait_for_probes(self, *pods):
-        (container,) = self.templates["StatefulSet"]["spec"]["containers"]
-        ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-        for pod in pods:
-            for name in ["startupProbe", "livenessProbe", "readinessProbe"]:
-                probe = container[name]["httpGet"]
-                url = f"{probe['scheme']}://{self.networks[pod][1]}:{ports[probe['port']]}{probe['path']}"
+        for pod, name in itertools.product(pods, ["startupProbe", "livenessProbe", "readinessProbe"]):
 
-                def passes(pod=pod, url=url):
-                    assert self.nodes[pod].poll() is None, f"{pod} has ended"
-                    # The kubelet does not verify certificates.
-                    return self.curl("--insecure", url) is not None
+            def passes(pod=pod, name=name):
+                assert self.nodes[pod].poll() is None, f"{pod} has ended"
+                return self.probe(pod, self.spec["containers"][0], name)
 
-                until(f"the {name} of {pod} passes", passes)
-
-    def request(self, pod, path, *options, token=TOKEN):
-        """Sends a request by the name of the Service, which leads to `pod`. Returns the JSON, or None on failure."""
-        (port,) = self.manifests["Service", NAME]["spec"]["ports"]
-        service = f"{NAME}.{NAMESPACE}.svc:{port['port']}"
-        route = ["--resolve", f"{service}:{self.networks[pod][1]}", "--cacert", self.folder / f"tls-{pod}/ca.pem"]
-        headers = ["-H", f"Authorization: Bearer {token}", "-H", "Content-Type: application/json"]
-        answer = self.curl(*route, *headers, *options, f"https://{service}{path}")
-        return answer and json.loads(answer)
-
-    def write_directive(self, pod, name):
-        body = json.dumps({"title": name, "goal": f"The text of {name}."})
-        put = ["-X", "PUT", "-H", f"Idempotency-Key: {name}", "-d", body]
-        until(f"{pod} writes {name}", lambda: self.request(pod, f"/directives/{name}", *put))
-
-    def wait_for_directive(self, pod, name):
-        directive = until(f"{pod} has {name}", lambda: self.request(pod, f"/directives/{name}"))
-        assert directive["goal"] == f"The text of {name}."
+            until(f"the {name} of {pod} passes", passes)
 
     def ledger(self, pod):
         return (self.request(pod, "/cluster", token=ADMIN) or {}).get("ledger", {})
@@ -281,3 +364,10 @@ class Cluster:
 
 def succeeds(process):
     assert process.wait(PATIENCE_S) == 0
+
+
+def terminate(container):
+    """Sends SIGTERM to the program of a container, which is the child of `unshare`."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        for child in Path(f"/proc/{container.pid}/task/{container.pid}/children").read_text().split():
+            os.kill(int(child), signal.SIGTERM)

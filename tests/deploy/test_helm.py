@@ -10,10 +10,25 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from harness import BINARY, PATIENCE_S, ROOT, cannot_run, until
-from kubelet import BOOTSTRAP, CHART, NAME, PODS, TOKENS, Cluster, helm, pod_templates, render, render_all, succeeds
+from harness import BINARY, PATIENCE_S, ROOT, until
+from kubelet import (
+    BOOTSTRAP,
+    CHART,
+    NAME,
+    PODS,
+    TOKENS,
+    Cluster,
+    containers_can_run,
+    helm,
+    pod_templates,
+    render,
+    render_all,
+    succeeds,
+)
 
 FOLDER = {"destination": "/backups/plimsoll", "claim": "backups"}
+PEERS = {"domain": "paris.example", "seeds": ["plimsoll-0.tokyo.example:7172"]}
+REGION = {"region": "paris", "peers": PEERS, "tls": {"issuerRef": {"name": "shared"}}}
 VARIANTS = {
     "defaults": {},
     "folder": {
@@ -21,7 +36,9 @@ VARIANTS = {
         "backup": FOLDER,
         "restore": {"source": "/backups/old.tar", "claim": "backups"},
     },
+    "region": {**REGION, "peers": {**PEERS, "loadBalancers": True, "annotations": {"internal": "true"}}},
     "everything else": {
+        "serviceAccountToken": True,
         "image": {"tag": "1", "pullSecrets": ["registry"]},
         "replicas": 5,
         "tls": {"issuerRef": {"kind": "ClusterIssuer", "name": "internal"}, "extraNames": ["plimsoll.example"]},
@@ -61,6 +78,8 @@ def test_the_manifests_are_valid_and_restricted(variant):
         for selector in selectors:
             assert (selector.items() <= template["metadata"]["labels"].items()) == (kind == "StatefulSet")
         pod = template["spec"]
+        has_token = kind == "StatefulSet" and "serviceAccountToken" in VARIANTS[variant]
+        assert pod["automountServiceAccountToken"] == has_token
         assert pod["securityContext"]["runAsNonRoot"]
         assert pod["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
         volumes = {volume["name"] for volume in pod["volumes"]} | ({"data"} if kind == "StatefulSet" else set())
@@ -83,6 +102,17 @@ def test_the_manifests_are_valid_and_restricted(variant):
         ({"backup": {"destination": "/backups/plimsoll"}}, "claim"),
         ({"backup": {"destination": "/elsewhere", "claim": "backups"}}, "destination"),
         ({"restore": {"source": "s3://backups/old"}}, "bucketSecret"),
+        ({"region": "Paris"}, "region"),
+        ({"region": "paris", "config": 'region = "lima"'}, "`region` is set twice"),
+        ({"config": "bootstrap = true"}, "the value `bootstrap`"),
+        ({"env": [{"name": "PLIMSOLL_BOOTSTRAP", "value": "true"}]}, "the value `bootstrap`"),
+        ({"bootstrap": "never"}, "needs `peers.seeds`"),
+        ({"peers": {"loadBalancers": True}}, "need `peers.domain`"),
+        ({**REGION, "region": ""}, "needs `region`"),
+        ({**REGION, "peers": {**PEERS, "domain": ""}}, "need `peers.domain`"),
+        ({**REGION, "peers": {**PEERS, "seeds": ["tokyo.example"]}}, "seeds"),
+        ({**REGION, "tls": {}}, "`tls.secret` or `tls.issuerRef`"),
+        ({**REGION, "restore": VARIANTS["folder"]["restore"]}, "`restore` begins a new cluster"),
     ],
 )
 def test_wrong_values_are_refused_by_name(values, named):
@@ -117,6 +147,27 @@ def test_hooks_allow_a_new_cluster_only_from_the_installation_until_the_ledger_i
     assert [manifest for manifest in manifests if BOOTSTRAP[1] == manifest["metadata"]["name"]] == [allowing, ending]
     assert "data" not in ending
     assert BOOTSTRAP not in render({**VARIANTS[variant], "bootstrap": "manual"})
+
+
+def test_a_release_with_seeds_begins_a_cluster_only_if_it_is_told_to():
+    joining, first = render(REGION), render({**REGION, "bootstrap": "auto"})
+    for key in [BOOTSTRAP, ("Job", f"{NAME}-ledger")]:
+        assert key in first
+        assert key not in joining
+    assert BOOTSTRAP[1] not in str(joining["StatefulSet", NAME])
+
+
+def test_each_pod_of_a_region_is_reached_at_a_name_of_its_certificate():
+    manifests = render({**VARIANTS["region"], "replicas": 4})
+    (container,) = pod_templates(manifests)["StatefulSet"]["spec"]["containers"]
+    assert {"name": "PLIMSOLL_ADVERTISE", "value": "$(POD_NAME).paris.example:7172"} in container["env"]
+    assert "*.paris.example" in manifests["Certificate", NAME]["spec"]["dnsNames"]
+    for pod in [*PODS, f"{NAME}-3"]:
+        service = manifests["Service", pod]
+        hostname = {"external-dns.alpha.kubernetes.io/hostname": f"{pod}.paris.example"}
+        assert service["metadata"]["annotations"] == {**hostname, "internal": "true"}
+        assert service["spec"]["selector"] == {"statefulset.kubernetes.io/pod-name": pod}
+        assert service["spec"]["publishNotReadyAddresses"]
 
 
 def test_the_ledger_job_outlasts_a_restore_and_goes_away_without_helm():
@@ -168,16 +219,8 @@ def secrets_of_cert_manager(folder, manifests):
 
 @pytest.fixture
 def namespaces():
-    for tool in ["unshare", "nsenter", "setpriv", "ip", "curl", "openssl"]:
-        if not shutil.which(tool):
-            cannot_run(f"{tool} is not on PATH")
-    probe = subprocess.run(["unshare", "--net", "--mount", "ip", "link", "add", "type", "veth"], check=False)
-    if os.geteuid() != 0 or probe.returncode != 0:
-        cannot_run("pods need root, for mount and network namespaces")
-    # The user of a container must be able to enter the folders of its root.
-    umask = os.umask(0o022)
-    yield
-    os.umask(umask)
+    with containers_can_run():
+        yield
 
 
 @pytest.mark.usefixtures("namespaces")
@@ -198,9 +241,9 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
         # An upgrade replaces a pod, and runs the job again.
         succeeds(cluster.start_job("Check"))
         cluster.stop_node(PODS[2])
+        cluster.write_directive(PODS[0], "with-two-voters")
         assert cluster.start_job("Check").wait(PATIENCE_S) == 1
-        assert f"{PODS[2]}, so an upgrade could stop a second voter" in cluster.log("check", "check").read_text()
-        succeeds(cluster.start_init(PODS[2]))
+        assert f"The ledger is not ready at {PODS[2]}," in cluster.log("check", "check").read_text()
         cluster.start_node(PODS[2])
         cluster.wait_for_probes(PODS[2])
         succeeds(cluster.start_job("Job"))
@@ -212,16 +255,6 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
         cluster.wait_for_directive(PODS[0], "before")
         succeeds(cluster.start_job("CronJob"))
 
-        # Pod 0 loses its volume while the bootstrap lasts. Nodes that refuse its API token are a cluster, too.
-        cluster.stop_node(PODS[0])
-        shutil.rmtree(cluster.folder / f"data-{PODS[0]}")
-        assert cluster.start_init(PODS[0]).wait(PATIENCE_S) == 2
-        assert "has refused the API token" in cluster.log(PODS[0], "join").read_text()
-        # The kubelet restarts the container, which reads the corrected Secret.
-        cluster.secrets["plimsoll-tokens"] = TOKENS
-        succeeds(cluster.start_init(PODS[0]))
-        assert "joining the cluster" in cluster.log(PODS[0], "join").read_text()
-
     restore = {"source": FOLDER["destination"], "claim": FOLDER["claim"]}
     manifests = render({"restore": {**restore, "backup": "no-such-backup"}})
     secrets = secrets_of_cert_manager(tmp_path, manifests)
@@ -231,12 +264,12 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
         with Cluster(tmp_path / "second", manifests, secrets, tmp_path) as cluster:
             restores_once(cluster)
         assert failing.wait(PATIENCE_S) != 0
-        assert "has no such backup" in mistyped.log(PODS[0], "join").read_text()
+        assert "has no such backup" in mistyped.log(PODS[0], "restore").read_text()
 
 
 def restores_once(cluster):
     # An interrupted restore has left its folder.
-    spec = cluster.templates["StatefulSet"]["spec"]
+    spec = cluster.spec
     data = cluster.volume(PODS[0], spec, "data") / "data"
     for folder in [data, data / "restoring", data / "restoring/fjall"]:
         folder.mkdir()
@@ -245,19 +278,18 @@ def restores_once(cluster):
     os.chown(data / "restoring/made-by-plimsoll-restore", spec["securityContext"]["runAsUser"], -1)
 
     job = cluster.start_job("Job")
-    inits = [cluster.start_init(pod) for pod in PODS]
-    succeeds(inits[0])
+    for pod in PODS[1:]:
+        succeeds(cluster.start_init(pod))
+        cluster.start_node(pod)
     # An init container can run twice.
-    succeeds(cluster.start_init(PODS[0]))
-    for pod, init in zip(PODS[1:], inits[1:], strict=True):
-        cluster.keeps_waiting(pod, init, "until pod 0")
+    for _ in range(2):
+        succeeds(cluster.start_init(PODS[0]))
+    for pod in PODS[1:]:
+        cluster.wait_until_waiting(pod)
     assert job.poll() is None, "the bootstrap would end before pod 0 runs"
     cluster.start_node(PODS[0])
-    for pod, init in zip(PODS[1:], inits[1:], strict=True):
-        succeeds(init)
-        cluster.start_node(pod)
     succeeds(job)
-    cluster.set_bootstrap({})
+    del cluster.manifests[BOOTSTRAP]
     cluster.wait_for_probes(*PODS)
     ledger = cluster.wait_for_ledger()
     cluster.wait_for_directive(PODS[2], "before")
@@ -270,42 +302,33 @@ def restores_once(cluster):
         cluster.stop_node(pod)
     for pod in PODS[::2]:
         shutil.rmtree(cluster.folder / f"data-{pod}")
-    inits = {pod: cluster.start_init(pod) for pod in PODS[::2]}
-    for pod, init in inits.items():
-        cluster.keeps_waiting(pod, init, "for one of the pods")
+        succeeds(cluster.start_init(pod))
+        assert not data.exists() or pod != PODS[0], "pod 0 has restored the backup again"
+        cluster.start_node(pod)
+        cluster.wait_until_waiting(pod)
     succeeds(cluster.start_init(PODS[1]))
     cluster.start_node(PODS[1])
-    succeeds(inits[PODS[0]])
-    assert not data.exists()
-    cluster.start_node(PODS[0])
     until("pod 0 is in the old ledger", lambda: cluster.ledger(PODS[0]).get("id") == ledger)
 
 
 @pytest.mark.usefixtures("namespaces")
-def test_empty_pods_begin_a_cluster_only_during_the_bootstrap(tmp_path):
-    manifests, secrets = render({"tls": {"secret": "own-tls"}}), {"own-tls": secret_of_plimsoll_tls(tmp_path)}
-    with (
-        Cluster(tmp_path / "new", manifests, secrets, tmp_path) as new,
-        Cluster(tmp_path / "lost", manifests, secrets, tmp_path) as lost,
-    ):
-        first, second = new.start_init(PODS[0]), new.start_init(PODS[1])
+def test_only_pod_0_begins_a_cluster_and_only_during_the_bootstrap(tmp_path):
+    # Without a ledger, which its job must not wait for.
+    only = [{"name": "PLIMSOLL_ONLY", "value": "projections"}]
+    manifests = render({"tls": {"secret": "own-tls"}, "bootstrap": "manual", "config": "drain_s = 0", "env": only})
+    steps = (ROOT / "docs/operate/kubernetes.md").read_text().split("# Bootstrap by hand\n")[1].split("\n#")[0]
+    name, key, value = re.search(r"kubectl create configmap (\S+) --from-literal (\w+)=(\w+)", steps).groups()
+    assert f"kubectl delete pod {PODS[0]}" in steps
+    assert f"kubectl delete configmap {name}" in steps
 
-        # A node that runs, but has not got the data, is no cluster.
-        lost.set_bootstrap({})
-        lost.start_node(PODS[1])
-        until("pod 1 answers", lambda: lost.ledger(PODS[1]))
-        inits = {pod: lost.start_init(pod) for pod in PODS[::2]}
-        for pod, init in inits.items():
-            log = lost.keeps_waiting(pod, init, "for one of the pods")
-        heading, page = re.search(r"see '(.+)' in (\S+)", log).groups()
-        steps = (ROOT / page).read_text().split(f"# {heading}\n")[1].split("\n#")[0]
-        name, key, value = re.search(r"kubectl create configmap (\S+) --from-literal (\w+)=(\w+)", steps).groups()
-        assert f"kubectl delete configmap {name}" in steps
-        assert name == BOOTSTRAP[1]
-        lost.set_bootstrap({key: value})
-        succeeds(inits[PODS[0]])
-
-        succeeds(first)
-        new.keeps_waiting(PODS[1], second, "until pod 0")
-        new.start_node(PODS[0])
-        succeeds(second)
+    with Cluster(tmp_path / "new", manifests, {"own-tls": secret_of_plimsoll_tls(tmp_path)}, tmp_path) as cluster:
+        cluster.start_node(PODS[0])
+        cluster.wait_until_waiting(PODS[0])
+        cluster.manifests["ConfigMap", name] = {"data": {key: value}}
+        for pod in PODS[1:]:
+            cluster.start_node(pod)
+            cluster.wait_until_waiting(pod)
+        cluster.stop_node(PODS[0])
+        cluster.start_node(PODS[0])
+        cluster.wait_for_probes(*PODS)
+        succeeds(cluster.start_job("Job"))

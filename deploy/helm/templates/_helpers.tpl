@@ -9,6 +9,28 @@
 {{ $name }}-{{ last . }}.{{ $name }}-peers.{{ $root.Release.Namespace }}.svc
 {{- end }}
 
+{{/* A release with the seeds of other regions joins them, unless its values say otherwise. */}}
+{{- define "plimsoll.bootstrap" -}}
+{{ .Values.bootstrap | default (empty (.Values.peers).seeds | ternary "auto" "never") }}
+{{- end }}
+
+{{- define "plimsoll.podName" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+{{- end }}
+
+{{/* It is read each time that a container starts, and is not set without the ConfigMap. */}}
+{{- define "plimsoll.allowBootstrap" -}}
+- name: ALLOW_BOOTSTRAP
+  valueFrom:
+    configMapKeyRef:
+      name: {{ include "plimsoll.name" . }}-bootstrap
+      key: allow
+      optional: true
+{{- end }}
+
 {{- define "plimsoll.labels" -}}
 app.kubernetes.io/name: plimsoll
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -22,7 +44,6 @@ app.kubernetes.io/component: node
 
 {{/* What all pods have in common. */}}
 {{- define "plimsoll.pod" -}}
-automountServiceAccountToken: false
 # The variables for a Service named plimsoll would look like settings.
 enableServiceLinks: false
 securityContext:
@@ -69,6 +90,10 @@ securityContext:
     secretKeyRef:
       name: {{ (first .).Values.tokensSecret | quote }}
       key: {{ last . }}
+{{ include "plimsoll.trustEnv" . }}
+{{- end }}
+
+{{- define "plimsoll.trustEnv" -}}
 - name: SSL_CERT_FILE
   value: /etc/plimsoll/tls/ca.pem
 # SSL_CERT_FILE alone would replace the public authorities, which a bucket needs.
@@ -85,4 +110,12 @@ securityContext:
     items:
       - key: {{ if .Values.tls.secret }}ca.pem{{ else }}ca.crt{{ end }}
         path: ca.pem
+{{- end }}
+
+{{/* Not empty if `config` or `env` has a setting of the nodes. Takes the root context and the name of the setting. */}}
+{{- define "plimsoll.sets" -}}
+{{- $values := (first .).Values }}{{ $setting := last . }}
+{{- /* A key after the first table belongs to that table. */}}
+{{- if regexSplit "(?m)^\\s*\\[" $values.config 2 | first | regexMatch (printf "(?m)^\\s*%s\\s*=" $setting) }}config{{ end }}
+{{- range $values.env }}{{ if eq .name (printf "PLIMSOLL_%s" (upper $setting)) }}env{{ end }}{{ end }}
 {{- end }}

@@ -17,6 +17,7 @@ spec:
         metadata:
           labels: {{- include "plimsoll.labels" . | nindent 12 }}
         spec:
+          automountServiceAccountToken: false
           {{- include "plimsoll.pod" . | nindent 10 }}
           restartPolicy: Never
           containers:

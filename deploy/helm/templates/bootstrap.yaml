@@ -1,5 +1,5 @@
-{{- /* Pod 0 begins a cluster only while this ConfigMap has the key `allow`: from the installation until the ledger is formed. */}}
-{{- if ne .Values.bootstrap "manual" }}
+{{- /* Pod 0 begins a cluster only if it starts while this ConfigMap has the key `allow`: from the installation until the ledger is formed. */}}
+{{- if eq (include "plimsoll.bootstrap" .) "auto" }}
 {{- $name := include "plimsoll.name" . }}
 {{- /* The claims of an earlier release may hold a cluster. */}}
 {{- $hasClaims := false }}

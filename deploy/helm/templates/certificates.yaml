@@ -47,6 +47,9 @@ spec:
   privateKey: {algorithm: ECDSA, size: 256, encoding: PKCS8, rotationPolicy: Always}
   dnsNames:
     - "*.{{ $name }}-peers.{{ .Release.Namespace }}.svc"
+    {{- with (.Values.peers).domain }}
+    - "*.{{ . }}"
+    {{- end }}
     - {{ $name }}.{{ .Release.Namespace }}.svc
     - {{ $name }}
     # For `kubectl port-forward`.

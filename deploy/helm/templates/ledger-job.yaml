@@ -1,4 +1,5 @@
-{{- /* A restored cluster has a ledger. There the job only waits for the nodes, so that the bootstrap lasts until the restore is complete. */ -}}
+{{- /* A restored cluster has a ledger. There the job only waits for the nodes, so that the bootstrap lasts until the restore is complete. */}}
+{{- if ne (include "plimsoll.bootstrap" .) "never" }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -22,6 +23,7 @@ spec:
     metadata:
       labels: {{- include "plimsoll.labels" . | nindent 8 }}
     spec:
+      automountServiceAccountToken: false
       {{- include "plimsoll.pod" . | nindent 6 }}
       restartPolicy: Never
       containers:
@@ -30,6 +32,12 @@ spec:
           command: [tini, --, sh, -c]
           args:
             - |
+              {{- if include "plimsoll.sets" (list . "only") }}
+              # These nodes have no ledger. The bootstrap lasts until pod 0 is ready.
+              until plimsoll --output json members | grep -q '"state":"ready"'; do
+                  sleep 2
+              done
+              {{- else }}
               while true; do
                   plimsoll ledger init
                   case $? in
@@ -38,9 +46,11 @@ spec:
                   esac
                   sleep 2
               done
+              {{- end }}
           env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
       volumes: {{- include "plimsoll.tlsVolume" . | nindent 8 }}
+{{- end }}

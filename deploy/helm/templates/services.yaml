@@ -1,7 +1,9 @@
+{{- $name := include "plimsoll.name" . }}
+{{- $peers := .Values.peers | default dict -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "plimsoll.name" . }}
+  name: {{ $name }}
   labels: {{- include "plimsoll.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -15,8 +17,11 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "plimsoll.name" . }}-peers
+  name: {{ $name }}-peers
   labels: {{- include "plimsoll.labels" . | nindent 4 }}
+  {{- with and (not $peers.loadBalancers) $peers.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   clusterIP: None
   # A node must find the others before it is ready.
@@ -25,3 +30,23 @@ spec:
   ports:
     - {name: https, port: 7171, targetPort: https}
     - {name: peers, port: 7172, targetPort: peers}
+{{- if $peers.loadBalancers }}
+{{- range until (int .Values.replicas) }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- $hostname := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $peers.domain) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+  labels: {{- include "plimsoll.labels" $ | nindent 4 }}
+  annotations: {{- merge $hostname ($peers.annotations | default dict) | toYaml | nindent 4 }}
+spec:
+  type: LoadBalancer
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - {name: peers, port: 7172, targetPort: peers}
+{{- end }}
+{{- end }}

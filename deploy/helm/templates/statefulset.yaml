@@ -1,13 +1,11 @@
 {{- $name := include "plimsoll.name" . }}
-{{- if not (regexMatch "^[a-z][a-z0-9-]*$" $name) }}
-{{- fail "the name of the release must begin with a letter and have no dot, as it becomes the name of a Service" }}
-{{- end }}
-{{- if and .Values.restore.source (regexMatch "(?m)^\\s*engine\\s*=" .Values.config) }}
-{{- fail "a restore does not read `config`: set the engine as PLIMSOLL_ENGINE in `env`" }}
-{{- end }}
 {{- $seeds := list }}
-{{- range until 3 }}{{ $seeds = append $seeds (include "plimsoll.host" (list $ .)) }}{{ end }}
+{{- range until 3 }}{{ $seeds = append $seeds (printf "%s:7172" (include "plimsoll.host" (list $ .))) }}{{ end }}
+{{- $seeds = concat $seeds ((.Values.peers).seeds | default list) }}
+{{- $domain := (.Values.peers).domain | default (printf "%s-peers.%s.svc" $name .Release.Namespace) }}
 {{- $restore := .Values.restore }}
+{{- /* With `restore` no node begins an empty cluster: pod 0 starts with the data of the backup. */}}
+{{- $mayBeginEmpty := and (ne (include "plimsoll.bootstrap" .) "never") (not $restore.source) }}
 {{- /* A folder in the volume: its root belongs to root, may be open to all users, and may contain lost+found. */}}
 {{- $dataDir := "/var/lib/plimsoll/data" -}}
 apiVersion: apps/v1
@@ -24,8 +22,6 @@ spec:
     type: RollingUpdate
     # Without it, a pod that is deleted during an update comes back with the old settings.
     rollingUpdate: {partition: 0}
-  # /readyz does not wait for the ledger: give a voter time to catch up before the next one stops.
-  minReadySeconds: 15
   selector:
     matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 6 }}
   template:
@@ -35,6 +31,7 @@ spec:
         checksum/config: {{ sha256sum .Values.config | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
+      automountServiceAccountToken: {{ .Values.serviceAccountToken | default false }}
       {{- include "plimsoll.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 70
       topologySpreadConstraints:
@@ -48,31 +45,28 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 14 }}
+      {{- if $restore.source }}
       initContainers:
-        - name: join
+        - name: restore
           {{- include "plimsoll.container" . | nindent 10 }}
           command: [tini, --, sh, -c]
           args:
             - |
-              {{- .Files.Get "join.sh" | trim | nindent 14 }}
+              if [ "$POD_NAME" = {{ $name }}-0 ] && [ -n "$ALLOW_BOOTSTRAP" ]; then
+                  exec plimsoll restore "$SOURCE" --if-empty ${BACKUP:+--backup "$BACKUP"}
+              fi
           env:
-            {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
+            {{- include "plimsoll.podName" . | nindent 12 }}
+            {{- include "plimsoll.allowBootstrap" . | nindent 12 }}
             - name: PLIMSOLL_DATA_DIR
               value: {{ $dataDir }}
-            - name: SEEDS
-              value: {{ join " " $seeds }}
-            {{- if $restore.source }}
             - name: SOURCE
               value: {{ quote $restore.source }}
             - name: BACKUP
               value: {{ quote $restore.backup }}
+            {{- include "plimsoll.trustEnv" . | nindent 12 }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
-            {{- end }}
-          {{- with and $restore.source $restore.bucketSecret }}
+          {{- with $restore.bucketSecret }}
           envFrom:
             - secretRef:
                 name: {{ quote . }}
@@ -81,19 +75,35 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/plimsoll}
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
-            - {name: bootstrap, mountPath: /etc/plimsoll/bootstrap, readOnly: true}
-            {{- if and $restore.source $restore.claim }}
+            {{- if $restore.claim }}
             - {name: backups, mountPath: /backups, readOnly: true}
             {{- end }}
+      {{- end }}
       containers:
         - name: plimsoll
           {{- include "plimsoll.container" . | nindent 10 }}
+          {{- if $mayBeginEmpty }}
+          command: [tini, --, sh, -c]
+          args:
+            - |
+              if [ "$POD_NAME" = {{ $name }}-0 ] && [ -n "$ALLOW_BOOTSTRAP" ]; then
+                  export PLIMSOLL_BOOTSTRAP=true
+              fi
+              exec plimsoll serve --config /etc/plimsoll/config/plimsoll.toml
+          {{- else }}
           args: [serve, --config, /etc/plimsoll/config/plimsoll.toml]
+          {{- end }}
           env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
+            {{- include "plimsoll.podName" . | nindent 12 }}
+            {{- if $mayBeginEmpty }}
+            {{- include "plimsoll.allowBootstrap" . | nindent 12 }}
+            {{- end }}
+            - name: PLIMSOLL_BOOTSTRAP
+              value: "false"
+            {{- with .Values.region }}
+            - name: PLIMSOLL_REGION
+              value: {{ quote . }}
+            {{- end }}
             - name: PLIMSOLL_DATA_DIR
               value: {{ $dataDir }}
             - name: PLIMSOLL_LISTEN
@@ -101,10 +111,10 @@ spec:
             - name: PLIMSOLL_PEER_LISTEN
               value: 0.0.0.0:7172
             - name: PLIMSOLL_ADVERTISE
-              value: $(POD_NAME).{{ $name }}-peers.{{ .Release.Namespace }}.svc:7172
-            # Always three, so that a change of `replicas` restarts no pod.
+              value: $(POD_NAME).{{ $domain }}:7172
+            # Always three pods of this release, so that a change of `replicas` restarts no pod.
             - name: PLIMSOLL_SEED
-              value: {{ join ":7172," $seeds }}:7172
+              value: {{ join "," $seeds | quote }}
             - name: PLIMSOLL_TLS
               value: /etc/plimsoll/tls
             - name: PLIMSOLL_HTTPS_CERT
@@ -118,21 +128,19 @@ spec:
           ports:
             - {name: https, containerPort: 7171}
             - {name: peers, containerPort: 7172}
+          # It passes when the node has its part in the ledger back, so that no update or drain stops a second voter.
           startupProbe:
-            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            httpGet: {path: /startupz, port: https, scheme: HTTPS}
             periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 300
+            timeoutSeconds: 10
+            # An hour or more: an empty node waits for its cluster, and fetches all data.
+            failureThreshold: 1800
           livenessProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
-            {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
-            # This version of Kubernetes ignores minReadySeconds for pods that start in parallel.
-            initialDelaySeconds: 15
-            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
@@ -154,11 +162,6 @@ spec:
             defaultMode: 0440
             items:
               - {key: tokens, path: tokens}
-        # Not a variable: a pod that waits sees the ConfigMap come and go.
-        - name: bootstrap
-          configMap:
-            name: {{ $name }}-bootstrap
-            optional: true
         {{- include "plimsoll.tlsVolume" . | nindent 8 }}
               - key: {{ if .Values.tls.secret }}node.pem{{ else }}tls.crt{{ end }}
                 path: node.pem

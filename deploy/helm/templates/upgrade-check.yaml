@@ -20,6 +20,7 @@ spec:
     metadata:
       labels: {{- include "plimsoll.labels" . | nindent 8 }}
     spec:
+      automountServiceAccountToken: false
       {{- include "plimsoll.pod" . | nindent 6 }}
       restartPolicy: Never
       containers:
@@ -28,19 +29,30 @@ spec:
           command: [tini, --, sh, -c]
           args:
             - |
-              ready= down=
+              seen= down=
               for pod in {{ join " " $pods }}; do
-                  if timeout 15 plimsoll --url "https://$pod:7171" --output json ledger status | grep -q '"state":"ready"'; then
-                      ready=$pod
+                  cluster=$(timeout 15 plimsoll --url "https://$pod:7171" --output json members)
+                  if echo "$cluster" | grep -q '"ledger":{[^}]*"state":"ready"'; then
+                      seen=$cluster
                   else
                       down="$down ${pod%%.*}"
                   fi
               done
-              # A ledger that is ready nowhere has no quorum to lose.
-              if [ -n "$ready" ] && [ -n "$down" ]; then
-                  echo "The ledger is not ready at$down, so an upgrade could stop a second voter. To go on, set upgradeCheck=false."
+              # Without a ledger, or cut off from its quorum, these pods cannot cost it a write.
+              [ -n "$seen" ] || exit 0
+
+              refuse() {
+                  echo "$1, so an upgrade could stop the ledger. To go on, set upgradeCheck=false."
                   exit 1
-              fi
+              }
+              [ -z "$down" ] || refuse "The ledger is not ready at$down"
+              set -- $(echo "$seen" | grep -o '"voters":[^]]*' | grep -oE '[0-9a-f]{16}')
+              [ $# -ge 3 ] || refuse "The ledger has fewer than three voters"
+              for voter; do
+                  # The node that has answered, or a member in any region that is connected to it.
+                  echo "$seen" | grep -q -e "^{\"node_id\":\"$voter\"" -e "\"node_id\":\"$voter\"[^}]*\"connected\":true" ||
+                      refuse "The voter $voter is not connected"
+              done
           env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

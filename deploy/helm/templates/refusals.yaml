@@ -1,0 +1,30 @@
+{{- /* Values that the schema accepts one by one, but that cannot work together. */}}
+{{- $peers := .Values.peers | default dict }}
+{{- $isJoining := eq (include "plimsoll.bootstrap" .) "never" }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" (include "plimsoll.name" .)) }}
+{{- fail "the name of the release must begin with a letter and have no dot, as it becomes the name of a Service" }}
+{{- end }}
+{{- if and .Values.restore.source (regexMatch "(?m)^\\s*engine\\s*=" .Values.config) }}
+{{- fail "a restore does not read `config`: set the engine as PLIMSOLL_ENGINE in `env`" }}
+{{- end }}
+{{- if include "plimsoll.sets" (list . "bootstrap") }}
+{{- fail "the chart decides which pod may begin a cluster: remove the setting from `config` and `env`, and use the value `bootstrap`" }}
+{{- end }}
+{{- if and .Values.region (include "plimsoll.sets" (list . "region")) }}
+{{- fail "`region` is set twice: remove it from `config` and `env`" }}
+{{- end }}
+{{- if and $peers.seeds (not .Values.region) }}
+{{- fail "`peers.seeds` needs `region`: voters and copies are spread by it" }}
+{{- end }}
+{{- if and (or $peers.seeds $peers.loadBalancers) (not $peers.domain) }}
+{{- fail "`peers.seeds` and `peers.loadBalancers` need `peers.domain`: other regions cannot resolve the names of this Kubernetes cluster" }}
+{{- end }}
+{{- if and $peers.seeds (not .Values.tls.secret) (not .Values.tls.issuerRef) }}
+{{- fail "`peers.seeds` needs a CA that all regions share: set `tls.secret` or `tls.issuerRef`" }}
+{{- end }}
+{{- if and $isJoining (not $peers.seeds) }}
+{{- fail "`bootstrap: never` needs `peers.seeds`: empty pods would wait for ever" }}
+{{- end }}
+{{- if and $isJoining .Values.restore.source }}
+{{- fail "`restore` begins a new cluster, so it needs `bootstrap: auto` or `manual`. A region that joins others fetches their data" }}
+{{- end }}
