@@ -219,6 +219,9 @@ class Machine:
                     value = (self.data("ConfigMap", name) or {}).get(key)
                 case {"valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}:
                     value = pod
+                case _ if "valueFrom" not in variable:
+                    # The API server leaves out an empty value.
+                    value = ""
                 case _:
                     pytest.fail(f"cannot resolve {variable}")
             if value is not None:

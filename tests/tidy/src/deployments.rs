@@ -1,11 +1,16 @@
 //! Lints the scripts in `deploy`, and runs the tests of what is there: they need YAML, Helm and Prometheus, and are in `tests/deploy`.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 
+use crate::tools::Python;
 use crate::{Trouble, root, run, tools};
 
 const TESTS: &str = "tests/deploy";
+
+/// Its name does not begin with `test_`, so pytest runs it only if it is named.
+const REGIONS: &str = "tests/deploy/long_regions.py";
 
 /// The programs that the tests run, with their Debian packages.
 const PROGRAMS: [(&str, &str); 12] = [
@@ -34,7 +39,20 @@ pub(crate) fn check(program: &Path) -> Result<(), Trouble> {
     run(Command::new("sh").args(["-c", scripts]).current_dir(root()))?;
     run(python.program("ruff").args(["check", "--no-cache", TESTS]).current_dir(root()))?;
     run(python.program("ruff").args(["format", "--check", "--no-cache", TESTS]).current_dir(root()))?;
+    pytest(&python, TESTS, &path, program)
+}
+
+/// Installs the chart in three regions, whose pods run this program.
+///
+/// # Errors
+/// As [`check`].
+pub(crate) fn check_regions(program: &Path) -> Result<(), Trouble> {
+    tools::programs(&[("ip", "iproute2"), ("openssl", "openssl"), ("unshare", "util-linux")])?;
+    pytest(&tools::deployment_tests()?, REGIONS, &tools::path_with_kubernetes()?, program)
+}
+
+fn pytest(python: &Python, tests: &str, path: &OsStr, program: &Path) -> Result<(), Trouble> {
     let mut pytest = python.program("pytest");
-    pytest.args(["--quiet", "-rs", "-p", "no:cacheprovider", TESTS]).current_dir(root());
+    pytest.args(["--quiet", "-rs", "-p", "no:cacheprovider", tests]).current_dir(root());
     run(pytest.env("PATH", path).env("PYTHONDONTWRITEBYTECODE", "1").env("PLIMSOLL_TEST_BINARY", program))
 }

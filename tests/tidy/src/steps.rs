@@ -62,7 +62,7 @@ impl Step {
 }
 
 /// All steps, in their order within each lane.
-pub static STEPS: [Step; 17] = [
+pub static STEPS: [Step; 18] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::Computing, "format", "rustfmt", format),
@@ -75,6 +75,9 @@ pub static STEPS: [Step; 17] = [
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
     Step::new(Lane::EndToEnd, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
+    Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
+        .after_build()
+        .long(),
     Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |_| deployments::check(&program()))
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
@@ -119,6 +122,10 @@ fn fuzz_targets(_: Depth) -> Result<(), Trouble> {
         .env("CUSTOM_LIBFUZZER_PATH", tools::target().join("libfuzzer.a"))
         .args(["check", "--quiet", "--locked", "--manifest-path", "tests/fuzz/Cargo.toml", "--target-dir"])
         .arg(tools::target()))
+}
+
+fn regions(_: Depth) -> Result<(), Trouble> {
+    deployments::check_regions(&program())
 }
 
 fn api_fuzz(depth: Depth) -> Result<(), Trouble> {

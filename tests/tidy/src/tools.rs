@@ -14,6 +14,9 @@ const CARGO_DENY: &str = "0.19.0";
 /// The version of Gitea the tests are written for.
 const GITEA: &str = "gitea=1.25";
 
+/// The control plane of Kubernetes that the chart is installed in, and its client.
+const KUBERNETES: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd"];
+
 /// The version of schemathesis the checks are written for.
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
@@ -53,7 +56,7 @@ pub fn cargo_deny() -> Result<Command, Trouble> {
     if succeeds(Command::new("cargo-deny").arg("--version")) {
         return Ok(Command::new("cargo-deny"));
     }
-    if installed.exists() || from_conda_forge(&format!("cargo-deny={CARGO_DENY}"), &prefix).is_ok() {
+    if installed.exists() || from_conda_forge(&[&format!("cargo-deny={CARGO_DENY}")], &prefix).is_ok() {
         return Ok(Command::new(installed));
     }
     let mut install = cargo();
@@ -66,9 +69,9 @@ pub fn cargo_deny() -> Result<Command, Trouble> {
     Ok(Command::new(installed))
 }
 
-fn from_conda_forge(package: &str, prefix: &Path) -> Result<(), Trouble> {
+fn from_conda_forge(packages: &[&str], prefix: &Path) -> Result<(), Trouble> {
     let mut install = Command::new("micromamba");
-    run(install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(prefix).arg(package))
+    run(install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(prefix).args(packages))
 }
 
 /// Python programs in an environment of their own.
@@ -132,9 +135,24 @@ pub fn path_with_helm() -> Result<OsString, Trouble> {
     let mut path = env::var_os("PATH").unwrap_or_default();
     path.extend([OsStr::new(":"), prefix.join("bin").as_os_str()]);
     if !succeeds(Command::new("helm").env("PATH", &path).arg("version")) {
-        from_conda_forge("kubernetes-helm", &prefix)
+        from_conda_forge(&["kubernetes-helm"], &prefix)
             .map_err(|_| Trouble::NotRun("helm is not there, and micromamba cannot install it".into()))?;
     }
+    Ok(path)
+}
+
+/// A `PATH` that has `helm`, and begins with `kube-apiserver`, `kube-controller-manager`, `kubectl` and `etcd` of conda-forge.
+///
+/// # Errors
+/// [`Trouble::NotRun`] where they are missing and cannot be installed.
+pub fn path_with_kubernetes() -> Result<OsString, Trouble> {
+    let prefix = folder().join("kubernetes");
+    if !prefix.join("bin/kube-apiserver").exists() {
+        from_conda_forge(&KUBERNETES, &prefix)
+            .map_err(|_| Trouble::NotRun("Kubernetes is not there, and micromamba cannot install it".into()))?;
+    }
+    let mut path = prefix.join("bin").into_os_string();
+    path.extend([OsStr::new(":"), &path_with_helm()?]);
     Ok(path)
 }
 
@@ -143,7 +161,7 @@ pub fn path_with_helm() -> Result<OsString, Trouble> {
 pub fn gitea() -> Option<PathBuf> {
     let prefix = folder().join("gitea");
     let program = prefix.join("bin/gitea");
-    (program.exists() || from_conda_forge(GITEA, &prefix).is_ok()).then_some(program)
+    (program.exists() || from_conda_forge(&[GITEA], &prefix).is_ok()).then_some(program)
 }
 
 /// Makes sure the programs of Debian packages are there, installing the packages where this process may.
