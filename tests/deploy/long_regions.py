@@ -349,18 +349,18 @@ def test_a_destroyed_region_loses_no_write_that_two_regions_have_and_is_replaced
     assert store.post(survivor, PODS[0], "after-the-loss", TWO_REGIONS)[0] == 201
     survivor.write_directive(PODS[0], "after-the-loss", token=store.token)
 
-    # It was the first region, and comes back as one that joins.
-    store.add(FIRST)
-    shutil.rmtree(store.folder / f"tls-{FIRST}")
-    store.prepare(FIRST)
-    assert store.run(manual("Replace a lost region")) == 0
-
     def forget(node_id):
         status, _ = survivor.send(PODS[0], f"/cluster/members/{node_id}", method="DELETE", token=store.admin)
         return status in (200, 204)
 
     for node_id in lost_ids:
         until("a lost member is removed", lambda node_id=node_id: forget(node_id))
+
+    # It was the first region, and comes back as one that joins.
+    store.add(FIRST)
+    shutil.rmtree(store.folder / f"tls-{FIRST}")
+    store.prepare(FIRST)
+    assert store.run(manual("Replace a lost region")) == 0
     assert store.wait_until_whole() == store.id
     wait_for_writes(store.regions[FIRST], PODS[2])
     store.regions[FIRST].wait_for_directive(PODS[2], "after-the-loss", token=store.token)
