@@ -69,7 +69,7 @@ backup:
 # name of the release, with -plimsoll appended unless it contains plimsoll.
 #   auto    hooks of Helm create the ConfigMap at the installation, and delete it when the ledger is formed
 #   manual  you do both: use that with `helm template` and Argo CD
-#   never   the release only joins other regions, and forms no ledger
+#   never   the release only joins other regions, and forms no ledger. All its nodes have `bootstrap = false`
 # The default is `never` if there are peers.seeds, and otherwise `auto`.
 bootstrap: ""
 

@@ -25,8 +25,8 @@ pub(crate) struct Global {
     /// Your API token or JWT. Prefer the variable: other users of the machine can read command lines.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN", hide_env_values = true, value_name = "SECRET", help_heading = GLOBAL)]
     pub(crate) token: Option<String>,
-    /// A file with your token, which is read anew for each request. An option overrides the variables; otherwise the file overrides
-    /// --token and its variable.
+    /// A file with your token, which is read anew for each request. If several are set, the first of these counts: --token-file,
+    /// --token, PLIMSOLL_TOKEN_FILE, PLIMSOLL_TOKEN.
     #[arg(long, global = true, env = "PLIMSOLL_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL)]
     pub(crate) token_file: Option<OsString>,
     /// The format of results and errors: text for people, json for programs.

@@ -98,6 +98,12 @@ fn show(
     printer.answer(status, || {
         let has_forge = status.sources.iter().any(|source| source.kind() == SourceKind::Poll);
         let ledger = status.ledger.as_ref().map(|ledger| {
+            // Its cluster may have a ledger, so it must not be told to form one.
+            if ledger.state() == LedgerState::None
+                && matches!(status.state(), NodeState::Starting | NodeState::CatchingUp)
+            {
+                return "\nno ledger at this node yet".to_owned();
+            }
             let github =
                 if has_forge && ledger.github_tenants.is_empty() { String::new() } else { github_line(ledger) };
             format!("\n{}{github}", ledger_line(ledger))

@@ -54,6 +54,10 @@ async fn obstacle_with_leader(shared: &Shared, seat: &Seat, peers: &[PeerStatus]
             return Some(format!("the voter {node} has lost its copy of the ledger, and is not replaced yet"));
         }
         let is_awaited = peer.is_none_or(|peer| peer.leader.is_none()) && shared.clock.uptime() < VOTER_GRACE;
-        is_awaited.then(|| format!("the voter {node} does not vote"))
+        is_awaited.then(|| {
+            format!(
+                "the voter {node} is down or has no leader: this node waits for it until two minutes after its start"
+            )
+        })
     })
 }

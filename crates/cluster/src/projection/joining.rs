@@ -195,7 +195,12 @@ impl<'a> InitialSync<'a> {
                     why,
                     "no member accepts this node: it continues alone with the data that it has. See `plimsoll status`"
                 ),
-                None => tracing::warn!(joined, "no peer answers: the node continues alone"),
+                None if joined => tracing::warn!(joined, "no peer answers: the node continues alone"),
+                None => tracing::warn!(
+                    joined,
+                    "no peer answers: the node continues alone, and begins a new cluster. To join an existing one, delete its data \
+                     directory, and start it with `bootstrap = false`"
+                ),
             }
             return is_alone;
         };

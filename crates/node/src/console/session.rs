@@ -85,7 +85,9 @@ async fn session_of(console: &Console, token: &str) -> Result<String, String> {
             return check(session_secret(token)).map_err(|_| format!("This token is not accepted: {refusal}."));
         }
         Ok(_) if token.len() > COOKIE_BYTES_MAX => {
-            return Err("This token is too long for the cookie of a browser.".to_owned());
+            return Err(format!(
+                "This token is too long for the cookie of a browser: it may have {COOKIE_BYTES_MAX} bytes. Use an API token."
+            ));
         }
         Ok(_) => token.to_owned(),
     };

@@ -1,5 +1,6 @@
 //! `[[issuers]]` of the configuration file, and the rules that give a token its rights.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -8,7 +9,7 @@ use plimsoll_domain::ledger::Actor;
 use serde_json::Value as Json;
 use toml::Value as Toml;
 
-use super::refusal::Refusal;
+use super::refusal::{Refusal, quoted};
 use crate::http::remote_server::Url;
 use crate::http::scopes::{Grant, Scopes};
 use crate::settings::fields::{self, Fields};
@@ -76,8 +77,7 @@ impl IssuerOptions {
     pub(super) fn grant(&self, claims: &Claims) -> Result<Grant, Refusal> {
         let matches = |rule: &&Rule| rule.conditions.iter().all(|condition| condition.is_met(claims));
         let Some(rule) = self.rules.iter().find(matches) else {
-            let subject = claims.get("sub").and_then(text_of).unwrap_or_default();
-            return Err(Refusal::NoRule { issuer: self.url.clone(), subject });
+            return Err(Refusal::NoRule { issuer: self.url.clone(), claims: self.describe(claims) });
         };
         let actor = match &rule.author {
             Author::Name(name) => name.clone(),
@@ -86,6 +86,19 @@ impl IssuerOptions {
             }
         };
         Ok(Grant { tenant: rule.tenant.clone(), actor, scopes: rule.scopes })
+    }
+
+    /// The token's values of the claims that the rules compare. The values in the rules stay secret.
+    fn describe(&self, claims: &Claims) -> String {
+        let paths: BTreeSet<_> =
+            self.rules.iter().flat_map(|rule| &rule.conditions).map(|condition| &condition.path).collect();
+        let described = paths.into_iter().map(|path| match claim_at(claims, path) {
+            Some(claim) => {
+                format!("{} is {}", path.join("."), quoted(&text_of(claim).unwrap_or_else(|| claim.to_string())))
+            }
+            None => format!("{} is missing", path.join(".")),
+        });
+        described.collect::<Vec<_>>().join(", ")
     }
 
     /// Warnings about rules that are valid, but hardly do what was meant.
@@ -103,11 +116,15 @@ impl IssuerOptions {
 impl Condition {
     /// A claim that is a list, such as `groups`, has to contain the value.
     fn is_met(&self, claims: &Claims) -> bool {
-        let Some((first, rest)) = self.path.split_first() else { return false };
-        let claim = claims.get(first).and_then(|claim| rest.iter().try_fold(claim, |claim, key| claim.get(key)));
+        let claim = claim_at(claims, &self.path);
         let is_equal = |claim: &Json| text_of(claim).is_some_and(|text| text == self.value);
         claim.is_some_and(|claim| claim.as_array().map_or_else(|| is_equal(claim), |items| items.iter().any(is_equal)))
     }
+}
+
+fn claim_at<'a>(claims: &'a Claims, path: &[String]) -> Option<&'a Json> {
+    let (first, rest) = path.split_first()?;
+    rest.iter().try_fold(claims.get(first)?, |claim, key| claim.get(key))
 }
 
 /// Values are compared as text, because issuers differ in their types: GitLab sends `"ref_protected": "true"`.
@@ -182,7 +199,9 @@ pub(super) fn secure_url(text: &str) -> Result<Url, &'static str> {
 }
 
 fn rule(table: &Toml) -> Result<Rule, String> {
-    let fields = Fields::new(table, &["claims", "tenant", "scopes", "author", "author_claim"])?;
+    let fields = Fields::new(table, &["claims", "tenant", "scopes", "author", "author_claim"]);
+    // In TOML, a line that is appended to the file belongs to its last table.
+    let fields = fields.map_err(|rule| format!("{rule}. Settings of the node belong above the first [[issuers]]"))?;
     let conditions = fields.value("claims", |claims| match claims {
         Toml::Table(_) => conditions(&[], claims),
         _ => Err(r#"must be a table, such as { repository = "acme/web" }"#.to_owned()),

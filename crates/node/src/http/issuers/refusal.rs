@@ -20,9 +20,7 @@ pub(crate) enum Refusal {
         "the token's header is malformed, or its algorithm is not one of RS256 to RS512, PS256 to PS512, ES256, ES384 and EdDSA"
     )]
     Algorithm,
-    #[error(
-        "the issuer {0} has no key that fits the token's signature. This node fetches the keys once a minute at most"
-    )]
+    #[error("the issuer {0} has no key that fits the token's signature. If the key is new, try again in a minute")]
     Key(String),
     #[error("this node is fetching the keys of the issuer {0}")]
     KeysPending(String),
@@ -36,16 +34,13 @@ pub(crate) enum Refusal {
     Expired { at: UnixNanos, now: UnixNanos },
     #[error("the token is not valid before {:.19}Z; at this node it is {:.19}Z", until.to_text(), now.to_text())]
     NotYetValid { until: UnixNanos, now: UnixNanos },
-    #[error(
-        "the token is valid, but no rule of the issuer {issuer} matches its claims; its `sub` is {}",
-        quoted(subject)
-    )]
-    NoRule { issuer: String, subject: String },
+    #[error("the token is valid, but no rule of the issuer {issuer} matches its claims: {claims}")]
+    NoRule { issuer: String, claims: String },
     #[error("the token is valid, but lacks a name in the claim `{0}`, from which its rule takes the author")]
     NoAuthor(String),
 }
 
 /// A claim, of a length that suits a message.
-fn quoted(claim: &str) -> String {
+pub(super) fn quoted(claim: &str) -> String {
     format!("{:?}", &claim[..claim.floor_char_boundary(256)])
 }

@@ -27,7 +27,7 @@ async fn a_refusal_names_the_check_that_has_failed_and_never_has_the_token() {
         (
             key.token(&json!({"sub": "ci\nother"})),
             403,
-            "no rule of the issuer http://localhost matches its claims; its `sub` is \"ci\\nother\"",
+            "no rule of the issuer http://localhost matches its claims: sub is \"ci\\nother\"",
         ),
         (key.token(&json!({"padding": "x".repeat(16 << 10)})), 401, "longer than 16384 bytes"),
         (with_header(json!({"alg": "none", "kid": "one"}), ""), 401, "algorithm"),

@@ -44,6 +44,8 @@ fn a_rule_matches_if_all_its_claims_are_exactly_equal() {
     for conditions in others {
         assert!(author(&rule(conditions, ""), &claims).unwrap_err().contains("no rule"), "{conditions}");
     }
+    let refusal = author(&rule("{ repository = 'secret', ref = 'main' }", ""), &claims).unwrap_err();
+    assert!(refusal.ends_with(r#"claims: ref is missing, repository is "acme/web""#), "{refusal}");
 }
 
 #[test]
@@ -77,6 +79,7 @@ fn a_wrong_setting_is_refused_by_its_name() {
         (format!("url = 'http://id.example'\naudience = 'a'\n{good}"), "url: must be an https:// URL"),
         (format!("{HEAD}keys_url = 'http://id.example/keys'\n{good}"), "keys_url: must be an https:// URL"),
         (format!("{HEAD}jwks_uri = 'x'\n{good}"), "the key \"jwks_uri\" is unknown"),
+        (format!("{HEAD}{good}bootstrap = false"), "belong above the first [[issuers]]"),
         (HEAD.to_owned(), "rules: must have at least one"),
         (format!("{HEAD}{}", rule("{ ref = ['a', 'b'] }", "")), "claims: ref: must be a text"),
         (format!("{HEAD}{}", rule("'sub'", "")), "claims: must be a table"),
