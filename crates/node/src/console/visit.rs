@@ -153,7 +153,12 @@ impl Visit {
             return Page::sign_in(StatusCode::OK, self.query.get("next").unwrap_or(links::HOME), None);
         }
         let refusal = "Your token is no longer accepted: it has expired, or was removed from the node. Sign in again, and you are back on this page.";
-        Page::sign_in(StatusCode::UNAUTHORIZED, &self.address, (self.visitor == Visitor::Refused).then_some(refusal))
+        let had_session = match self.visitor {
+            // The token of an open page has ended.
+            Visitor::SignedIn(_) => problem.status == 401,
+            _ => self.visitor == Visitor::Refused,
+        };
+        Page::sign_in(StatusCode::UNAUTHORIZED, &self.address, had_session.then_some(refusal))
     }
 
     fn document(&self, context: Option<&Context>, page: &Page) -> String {

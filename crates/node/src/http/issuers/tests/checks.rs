@@ -171,7 +171,7 @@ async fn a_console_session_lasts_as_long_as_its_token_and_needs_the_scope_read()
         let request = Request::get("/console/artifacts").header("cookie", cookie).body(Body::empty()).unwrap();
         node.api.call(request).await.unwrap().status()
     };
-    let token = key.token(&json!({}));
+    let token = key.token(&json!({"exp": NOW + 20}));
     let signed_in = sign_in(&token).await;
     let cookie = signed_in.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
     assert_eq!(visit(cookie).await, 200);
