@@ -48,7 +48,7 @@ fn later_regions_say_for_whom_they_wait_and_serve_nothing_until_the_first_is_the
     let printed = cli::run("", &["--version"]).answers;
     let version = printed.trim().trim_start_matches("plimsoll ").replace(" (", "+").replace(')', "");
     let members = cluster.network.as_client(|| cli::run(&cluster.url(1), &["members", "--output", "text"])).answers;
-    assert_eq!(members.matches(&format!(" {version} ")).count(), 3, "{version}: {members}");
+    assert_eq!(members.lines().filter(|line| line.ends_with(&version)).count(), 3, "{version}: {members}");
 }
 
 #[test]
@@ -90,26 +90,31 @@ fn what_two_regions_have_acknowledged_survives_the_loss_of_its_region() {
     assert_eq!(Vec::from_iter(left.iter().map(|item| &item["artifact_id"])), ["batched", "posted", "retired-late"]);
 }
 
+/// Once node 3 has passed its startup probe, a rollout stops the next voter.
+fn ledger_survives_the_next_stop(cluster: &Cluster) {
+    until_started(cluster, 3);
+    cluster.kill(2);
+    let put =
+        || ask(cluster, 1, ("PUT", "/directives/login"), &[("idempotency-key", "login")], &json!({"goal": "Log in."}));
+    until("the other two take a write", || put().status < 300);
+}
+
 #[test]
-fn once_a_node_with_a_new_disk_has_passed_its_startup_probe_another_voter_can_stop() {
-    let Some(cluster) = cluster("the startup probe after a lost disk", &["eu", "us", "ap"], &[]) else { return };
+fn a_node_whose_ledger_was_deleted_passes_its_startup_probe_only_once_it_votes_again() {
+    let Some(cluster) = cluster("the startup probe after a lost ledger", &["eu", "us", "ap"], &[]) else { return };
     cluster.start_all();
     form(&cluster);
-    let survives_a_stop = |key: &str| {
-        cluster.kill(2);
-        let put = || {
-            ask(&cluster, 1, ("PUT", &format!("/directives/{key}")), &[("idempotency-key", key)], &json!({"goal": key}))
-        };
-        until("the other two take a write", || put().status < 300);
-        cluster.start(2);
-        until_started(&cluster, 2);
-    };
     cluster.stop(3);
     fs::remove_dir_all(cluster.data(3).join("ledger")).unwrap();
     cluster.start(3);
-    until_started(&cluster, 3);
-    survives_a_stop("ledger");
+    ledger_survives_the_next_stop(&cluster);
+}
 
+#[test]
+fn a_node_with_a_new_disk_passes_its_startup_probe_only_once_the_lost_voter_is_forgotten() {
+    let Some(cluster) = cluster("the startup probe after a lost disk", &["eu", "us", "ap"], &[]) else { return };
+    cluster.start_all();
+    form(&cluster);
     let lost = cluster.status(3)["node_id"].as_str().unwrap().to_owned();
     cluster.stop(3);
     fs::remove_dir_all(cluster.data(3)).unwrap();
@@ -119,8 +124,7 @@ fn once_a_node_with_a_new_disk_has_passed_its_startup_probe_another_voter_can_st
     });
     let forget = || ask(&cluster, 1, ("DELETE", &format!("/cluster/members/{lost}")), &[], &Value::Null);
     until("the lost member is forgotten", || forget().status == 204);
-    until_started(&cluster, 3);
-    survives_a_stop("disk");
+    ledger_survives_the_next_stop(&cluster);
 }
 
 #[test]
