@@ -14,6 +14,9 @@ data:
   # The stock trigger on-deployed fires once for each revision, so it misses rollbacks. A rollback also leaves the
   # application OutOfSync, so only a sync of selected resources has to end in Synced.
   #
+  # Right after a sync, the health can still be that of the old version. So the sync must be 15 seconds old. The
+  # controller evaluates triggers again every minute, even if the application does not change.
+  #
   # With oncePer, Argo CD never repeats a notification that has failed. Without it, it misses a sync that it has not seen
   # in progress. So there are both, and the node records the two reports as one.
   trigger.on-running: |
@@ -21,6 +24,7 @@ data:
         app.status != nil and app.status.operationState != nil
         and app.status.operationState.phase == 'Succeeded'
         and app.status.health.status == 'Healthy'
+        and time.Now().Sub(time.Parse(app.status.operationState.finishedAt)).Seconds() >= 15
         and app.status.operationState.operation.sync.dryRun != true
         and app.status.operationState.operation.sync.manifests == nil
         and (app.status.operationState.operation.sync.resources == nil or app.status.sync.status == 'Synced')

@@ -6,7 +6,9 @@ import shutil
 import subprocess
 import urllib.request
 from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -30,6 +32,7 @@ MANIFESTS = {"repoURL": "https://git.example/acme/web-manifests.git"}
 CODE = {"repoURL": "git@git.example:acme/web.git"}
 CHART = {"repoURL": "registry.example/acme/web", "chart": "web"}
 OTHER_COMMIT = "5e" * 20
+LATER = "2025-03-01T13:00:00Z"
 
 
 def application(*images: str, minute: int = 0, annotations: Json = ANNOTATIONS, **result: object) -> Json:
@@ -45,7 +48,17 @@ def application(*images: str, minute: int = 0, annotations: Json = ANNOTATIONS, 
     return {"metadata": {"name": "shop", "annotations": annotations}, "status": status | {"summary": summary}}
 
 
-def evaluate(expression: str, app: Json) -> object:
+class Time:
+    """Stands in for Go's type of that name."""
+
+    def __init__(self, rfc3339: str) -> None:
+        self.seconds = datetime.fromisoformat(rfc3339).timestamp()
+
+    def Sub(self, earlier: "Time") -> SimpleNamespace:
+        return SimpleNamespace(Seconds=lambda: self.seconds - earlier.seconds)
+
+
+def evaluate(expression: str, app: Json, now: str = LATER) -> object:
     """Stands in for Expr, the language of triggers. Apart from its paths and constants, ours is valid Python."""
 
     def field(path: str) -> object:
@@ -54,7 +67,8 @@ def evaluate(expression: str, app: Json) -> object:
             value = value.get(name)
         return value
 
-    return eval(re.sub(r"\bapp\.([\w.]+)", r"field('\1')", expression), {"field": field, "nil": None, "true": True})
+    names = {"field": field, "nil": None, "true": True, "time": SimpleNamespace(Now=lambda: Time(now), Parse=Time)}
+    return eval(re.sub(r"\bapp\.([\w.]+)", r"field('\1')", expression), names)
 
 
 class TemplateError(Exception):
@@ -79,10 +93,10 @@ class Argo:
             raise TemplateError(ran.stderr)
         return yaml.safe_load(ran.stdout)
 
-    def observe(self, app: Json) -> None:
+    def observe(self, app: Json, now: str = LATER) -> None:
         """As in Argo CD, a condition with `oncePer` is remembered even if its notification fails."""
         for index, condition in enumerate(CONDITIONS):
-            if not evaluate(condition["when"], app):
+            if not evaluate(condition["when"], app, now):
                 self.notified.discard((index, None))
             elif (key := (index, evaluate(condition.get("oncePer", "nil"), app))) not in self.notified:
                 self.notified.add(key)
@@ -125,6 +139,19 @@ def test_a_rollback_ends_at_the_old_version_in_any_order_of_arrival(argo: Argo, 
     for minute in order:
         argo.observe(application([OLD, NEW, OLD][minute], minute=minute))
     assert argo.history() == [argo.old, argo.new, argo.old]
+
+
+def test_the_health_of_the_previous_version_does_not_report_a_rollout(argo: Argo) -> None:
+    argo.observe(application(OLD), now="2025-03-01T12:00:15Z")
+    rollout = application(OLD, minute=1, resources=[{"kind": "Deployment", "status": "Synced", "images": [NEW]}])
+    argo.observe(rollout, now="2025-03-01T12:01:14Z")
+    rollout["status"]["health"]["status"] = "Progressing"
+    argo.observe(rollout, now="2025-03-01T12:02:00Z")
+    assert argo.history() == [argo.old]
+
+    rollout["status"]["health"]["status"] = "Healthy"
+    argo.observe(rollout, now="2025-03-01T12:03:00Z")
+    assert argo.history() == [argo.new, argo.old]
 
 
 def test_sidecars_and_the_revision_of_the_manifests_are_ignored(argo: Argo) -> None:
