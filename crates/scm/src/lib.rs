@@ -21,6 +21,7 @@ mod mirror;
 mod process;
 mod remote;
 mod repository;
+mod room;
 mod token;
 mod upstream;
 
@@ -28,9 +29,12 @@ pub use checkout::Checkout;
 pub use command::REMOVED_VARIABLES;
 pub use fake::FakeRepository;
 pub use file_log::{BlobId, FileChange, FileCommit, FileLog};
-pub use local_clone::{LocalClone, checked_out_at, clone_at};
+pub use local_clone::{LocalClone, clone_at, commit_at};
+pub use location::{check_location, host_of};
 pub use mirror::Git;
+pub use remote::Host;
 pub use repository::{Repository, ScmError};
+pub use room::SpareBytes;
 pub use upstream::Upstream;
 
 /// The former name of [`Git`] as an [`Upstream`].

@@ -79,6 +79,10 @@ impl LocalRepository {
     pub(crate) async fn discard_if_damaged(&self) -> Result<bool, ScmError> {
         // `git fsck` would also fail for a malformed commit that the server has accepted.
         let mut damage = self.git("rev-list").args(["--all", "--quiet"]).output().await?.error;
+        if damage.is_none() {
+            // With an empty `config`, git takes the directory for the `.git` of a work tree, and refuses to fetch into its branch.
+            damage = self.git("config").args(["--local", "--get", "core.bare"]).output().await?.error;
+        }
         let indexes = self.with_files(pack_indexes).await?;
         if damage.is_none() && !indexes.is_empty() {
             damage = self.git("verify-pack").args(indexes).output().await?.error;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use plimsoll_domain::ledger::validation::CommitId;
 
 use crate::command::GitCommand;
-use crate::location::{Transport, without_credentials};
+use crate::location::{Transport, without_secrets};
 
 /// A repository on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub struct LocalClone {
     pub root: PathBuf,
     /// The location of the remote `origin`, without credentials.
     pub origin: Option<String>,
+    /// The same for `upstream`, which in the clone of a fork is the repository that has the pull requests.
+    pub upstream: Option<String>,
 }
 
 /// The repository at or above `path`. `None` for a URL, and for what is in no repository.
@@ -25,13 +27,14 @@ pub async fn clone_at(path: &str) -> Option<LocalClone> {
         Some(top) => top,
         None => ask(path, "rev-parse", &["--absolute-git-dir"]).await?,
     };
-    let origin = ask(path, "config", &["--local", "--get", "remote.origin.url"]).await;
-    Some(LocalClone { root: root.into(), origin: origin.as_deref().map(without_credentials) })
+    let remote = async |key| ask(path, "config", &["--local", "--get", key]).await.as_deref().map(without_secrets);
+    let (origin, upstream) = (remote("remote.origin.url").await, remote("remote.upstream.url").await);
+    Some(LocalClone { root: root.into(), origin, upstream })
 }
 
-/// The commit that is checked out in the repository at or above `path`.
-pub async fn checked_out_at(path: &str) -> Option<CommitId> {
-    CommitId::parse(&ask(path, "rev-parse", &["--verify", "HEAD"]).await?).ok()
+/// The commit that a revision such as `HEAD` or `HEAD~2` names in the repository at or above `path`.
+pub async fn commit_at(path: &str, revision: &str) -> Option<CommitId> {
+    CommitId::parse(&ask(path, "rev-parse", &["--verify", "--end-of-options", revision]).await?).ok()
 }
 
 /// The absolute path of the objects of the repository at `path`. `None` for a URL.

@@ -2,6 +2,8 @@
 
 use crate::repository::ScmError;
 
+pub(crate) const TOKEN_NEEDS_HTTPS: &str = "a token file needs an https URL";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Transport {
     Path,
@@ -27,6 +29,9 @@ impl Transport {
         };
         match (scheme, rest.strip_prefix("//")) {
             (_, Some(host)) if host.starts_with('-') => Err(invalid()),
+            ("ssh" | "https" | "http" | "git", Some(rest)) if rest.is_empty() || rest.starts_with('/') => {
+                Err(invalid())
+            }
             ("file", Some(_)) => Ok(Self::FileUrl),
             ("ssh", Some(_)) => Ok(Self::Ssh),
             ("https", Some(_)) => Ok(Self::Https),
@@ -35,6 +40,39 @@ impl Transport {
             _ => Err(invalid()),
         }
     }
+}
+
+/// Fails for a location from which nothing can ever be fetched, such as `htps://…`.
+pub fn check_location(location: &str, has_token: bool) -> Result<(), ScmError> {
+    match Transport::of(location)? {
+        Transport::Unencrypted if has_token => Err(ScmError::failed(TOKEN_NEEDS_HTTPS)),
+        _ => Ok(()),
+    }
+}
+
+/// The host and port of a URL; empty for a path.
+pub fn host_of(location: &str) -> &str {
+    let authority = match Transport::of(location) {
+        Ok(Transport::Path | Transport::FileUrl) | Err(_) => "",
+        Ok(_) => match location.split_once("://") {
+            Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
+            None => location.split(':').next().unwrap_or_default(),
+        },
+    };
+    authority.rsplit('@').next().unwrap_or_default()
+}
+
+/// The URL of a clone's remote without anything that may be a secret. Nobody has checked it, so a password may have a slash, and a token
+/// may be in the query.
+pub(crate) fn without_secrets(location: &str) -> String {
+    let (scheme, rest) = location.split_at(location.find("://").map_or(0, |place| place + "://".len()));
+    if scheme.is_empty() && rest.split('/').next().is_some_and(|first| !first.contains(':')) {
+        return location.to_owned();
+    }
+    let has_user =
+        |user: &str| !user.contains(['/', '?']) || user.split('/').next().is_some_and(|first| first.contains(':'));
+    let address = rest.rsplit_once('@').filter(|(user, _)| has_user(user)).map_or(rest, |(_, address)| address);
+    format!("{scheme}{}", address.split(['?', '#']).next().unwrap_or_default())
 }
 
 /// Removes user and password from a URL. Only an ssh user stays: other user names are often tokens.
@@ -89,6 +127,26 @@ mod tests {
             assert!(!Transport::of(location).unwrap_err().to_string().contains("secret"));
             assert!(!without_credentials(location).contains("secret"));
         }
+    }
+
+    #[test]
+    fn no_secret_in_the_url_of_a_remote_is_kept() {
+        for (location, kept) in [
+            ("https://me:se/cret@git.example/acme/web.git", "https://git.example/acme/web.git"),
+            ("https://git.example/acme/web.git?token=secret", "https://git.example/acme/web.git"),
+            ("https://secret@git.example/acme/web#secret", "https://git.example/acme/web"),
+            ("me:secret@git.example/acme/web", "git.example/acme/web"),
+            ("git@git.example:acme/web.git", "git.example:acme/web.git"),
+            ("/srv/git/me@home/web", "/srv/git/me@home/web"),
+        ] {
+            assert_eq!(without_secrets(location), kept);
+        }
+    }
+
+    #[test]
+    fn repositories_at_one_server_have_one_host() {
+        let locations = ["https://a.example/x", "ssh://git@a.example/y", "git@a.example:z", "/srv/a:b"];
+        assert_eq!(locations.map(host_of), ["a.example", "a.example", "a.example", ""]);
     }
 
     #[test]

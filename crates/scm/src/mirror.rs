@@ -20,13 +20,17 @@ use crate::listing::{Heads, Listing, has_branch};
 use crate::local::{GitDir, LocalRepository};
 use crate::local_clone::objects_at;
 use crate::location::Transport;
-use crate::remote::Remote;
+use crate::remote::{Host, Remote};
 use crate::repository::ScmError;
+use crate::room::{Room, SpareBytes};
 use crate::upstream::Upstream;
 
-/// The last one is only for a path, which may be an ordinary clone.
-const REFSPECS: [&str; 3] =
-    ["refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*", "refs/remotes/origin/*:refs/remotes/origin/*"];
+const REFSPECS: [&str; 2] = ["refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*"];
+
+/// Where the mirror has the branches of a clone's remote, whatever that remote is called.
+const OF_ORIGIN: &str = "refs/remotes/origin/";
+
+const OF_UPSTREAM: &str = "refs/remotes/upstream/";
 
 const FILTER: &str = "--filter=tree:0";
 
@@ -35,6 +39,9 @@ const FILTER: &str = "--filter=tree:0";
 pub struct Git {
     remote: Remote,
     mirror: GitDir,
+    room: Room,
+    /// For a path, which may be an ordinary clone: the prefix of the branches of its remote.
+    remote_branches: &'static str,
     last: Mutex<Option<Mirrored>>,
     /// The latest listing of the remote, for the pollers of queues.
     listed: watch::Sender<Listing>,
@@ -54,9 +61,24 @@ impl Git {
         Self {
             remote: Remote::new(location, token_file),
             mirror: GitDir::new(mirror),
+            room: Room::default(),
+            remote_branches: OF_ORIGIN,
             last: Mutex::default(),
             listed: watch::Sender::default(),
         }
+    }
+
+    /// Shares the connections to a server with other repositories, and the disk with other data.
+    #[must_use]
+    pub fn sharing(mut self, host: Host, spare_bytes: SpareBytes) -> Self {
+        self.remote.host = host;
+        Self { room: Room::new(spare_bytes), ..self }
+    }
+
+    /// For the clone of a fork: follows the branches of the remote `upstream` instead of those of `origin`.
+    #[must_use]
+    pub fn of_upstream(self) -> Self {
+        Self { remote_branches: OF_UPSTREAM, ..self }
     }
 
     fn last(&self) -> MutexGuard<'_, Option<Mirrored>> {
@@ -72,7 +94,11 @@ impl Git {
         if !self.is_path() {
             return Ok((Listing::parse(&self.remote.list(vec!["--heads", "--tags"], None).await?), None));
         }
-        let listed = self.remote.list(vec!["--symref"], None).await?;
+        let mut listed = self.remote.list(vec!["--symref"], None).await?;
+        if self.remote_branches != OF_ORIGIN {
+            let lines = listed.split_inclusive('\n').filter(|line| !line.contains(OF_ORIGIN));
+            listed = lines.map(|line| line.replace(self.remote_branches, OF_ORIGIN)).collect();
+        }
         let path = Path::new(self.remote.location());
         let has_work_tree = path.ends_with(".git") || tokio::fs::metadata(path.join(".git")).await.is_ok();
         Ok((Listing::parse(&listed), Some(Heads::parse(&listed, has_work_tree))))
@@ -105,6 +131,10 @@ impl Git {
         mirror.prepare(mirror.git("init").args(["--bare"]), self.remote.location(), commit).await
     }
 
+    async fn fetch_into(&self, mirror: &LocalRepository, options: &[&str], refspecs: &[&str]) -> Result<(), ScmError> {
+        self.room.watch(mirror, self.remote.fetch(mirror, options, refspecs)).await
+    }
+
     /// Fetches refs with their whole history, as far as the source has it.
     async fn fetch_refs(&self, mirror: &LocalRepository, refspecs: &[&str]) -> Result<(), ScmError> {
         let mut options = vec![FILTER, "--prune", "--update-shallow", "--no-write-fetch-head"];
@@ -112,9 +142,9 @@ impl Git {
             // From a source that is still shallow, it takes all that there is.
             options.push("--unshallow");
         }
-        match self.remote.fetch(mirror, &options, refspecs).await {
+        match self.fetch_into(mirror, &options, refspecs).await {
             Err(error) if error.to_string().contains("bad tree object") && self.borrow_objects(mirror).await? => {
-                self.remote.fetch(mirror, &options, refspecs).await
+                self.fetch_into(mirror, &options, refspecs).await
             }
             fetched => fetched,
         }
@@ -124,7 +154,8 @@ impl Git {
         if let Some(id) = listing.ids().next() {
             self.prepare(mirror, id).await?;
         }
-        let refspecs = if self.is_path() { &REFSPECS } else { &REFSPECS[..2] };
+        let of_remote = format!("{}*:{OF_ORIGIN}*", self.remote_branches);
+        let refspecs = &Vec::from_iter(REFSPECS.into_iter().chain(self.is_path().then_some(of_remote.as_str())));
         let Err(error) = self.fetch_refs(mirror, refspecs).await else { return Ok(()) };
         if !error.to_string().contains("did not send all necessary objects") {
             return Err(error);
@@ -135,7 +166,7 @@ impl Git {
         if missing.is_empty() {
             return Err(error);
         }
-        self.remote.fetch(mirror, &[FILTER], &missing).await?;
+        self.fetch_into(mirror, &[FILTER], &missing).await?;
         self.fetch_refs(mirror, refspecs).await
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{self, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::ledger::validation::CommitId;
@@ -9,7 +10,7 @@ use tokio::sync::Semaphore;
 
 use crate::command::{GitCommand, GitOutput};
 use crate::local::LocalRepository;
-use crate::location::{Transport, without_credentials};
+use crate::location::{TOKEN_NEEDS_HTTPS, Transport, without_credentials};
 use crate::repository::ScmError;
 use crate::token::Token;
 
@@ -18,6 +19,9 @@ const NAME: &str = "plimsoll";
 
 /// By default, sshd drops connections when ten are logging in.
 const CONNECTIONS_MAX: usize = 8;
+
+/// A host that hangs must not take all 64 processes that may run at a time.
+const CONNECTIONS_OF_A_HOST_MAX: usize = 16;
 
 /// A healthy server lists its refs within seconds.
 const LIST_TIME_MAX: Duration = Duration::from_secs(30);
@@ -32,6 +36,16 @@ const UPLOAD_PACK: &str = "git -c uploadpack.allowFilter=true -c 'safe.directory
 /// The same for a push.
 const RECEIVE_PACK: &str = "umask 022; git receive-pack";
 
+/// What the repositories at one server share. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Host(Arc<Semaphore>);
+
+impl Default for Host {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(CONNECTIONS_OF_A_HOST_MAX)))
+    }
+}
+
 /// A repository at a URL or path, and the credentials for it.
 #[derive(Debug)]
 pub(crate) struct Remote {
@@ -40,6 +54,7 @@ pub(crate) struct Remote {
     transport: Result<Transport, ScmError>,
     token_file: Option<PathBuf>,
     connections: Semaphore,
+    pub(crate) host: Host,
 }
 
 impl Remote {
@@ -49,7 +64,7 @@ impl Remote {
             (Ok(Transport::Path), Ok(path)) => path.display().to_string(),
             _ => without_credentials(location),
         };
-        Self { location, transport, token_file, connections: Semaphore::new(CONNECTIONS_MAX) }
+        Self { location, transport, token_file, connections: Semaphore::new(CONNECTIONS_MAX), host: Host::default() }
     }
 
     pub(crate) fn location(&self) -> &str {
@@ -154,13 +169,13 @@ impl Remote {
     }
 
     async fn output(&self, mut command: GitCommand) -> Result<GitOutput, ScmError> {
-        let _permit = self.connections.acquire().await;
+        let _permits = (self.connections.acquire().await, self.host.0.acquire().await);
         command = match (self.check_location()?, &self.token_file) {
             (Transport::Path | Transport::FileUrl, _) => {
                 command.setting(&format!("remote.{NAME}.uploadpack={UPLOAD_PACK}"))
             }
             (Transport::Https, Some(file)) => command.token(&self.location, Token::read(file).await?),
-            (Transport::Unencrypted, Some(_)) => return Err(ScmError::failed("a token file needs an https URL")),
+            (Transport::Unencrypted, Some(_)) => return Err(ScmError::failed(TOKEN_NEEDS_HTTPS)),
             _ => command,
         };
         command.setting(&format!("remote.{NAME}.url={}", self.location)).output().await

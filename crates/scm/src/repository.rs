@@ -61,7 +61,7 @@ pub enum ScmError {
 }
 
 impl ScmError {
-    pub(crate) fn failed(message: impl Into<String>) -> Self {
+    pub fn failed(message: impl Into<String>) -> Self {
         Self::Failed { message: message.into() }
     }
 }

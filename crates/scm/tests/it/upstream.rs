@@ -2,11 +2,12 @@
 
 use std::fmt::Debug;
 use std::fs;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use plimsoll_domain::history::{Commits, History, Refs, TagTarget};
 use plimsoll_domain::ledger::validation::CommitId;
-use plimsoll_scm::{FakeRepository, Git, LocalClone, Repository as _, Upstream, clone_at};
+use plimsoll_scm::{FakeRepository, Git, Host, LocalClone, Repository as _, Upstream, clone_at};
 use tokio::time::timeout;
 
 use crate::source::{GREEN, MAIN, Source, assert_fails};
@@ -218,8 +219,8 @@ async fn a_clone_is_found_from_its_folders() {
     let at = async |name| clone_at(source.path(name).to_str().unwrap()).await;
     let root = |name| source.path(name).canonicalize().unwrap();
     let origin = Some("https://example.com/acme/web".to_owned());
-    assert_eq!(at("clone/docs").await, Some(LocalClone { root: root("clone"), origin }));
-    assert_eq!(at("source.git").await, Some(LocalClone { root: root("source.git"), origin: None }));
+    assert_eq!(at("clone/docs").await, Some(LocalClone { root: root("clone"), origin, upstream: None }));
+    assert_eq!(at("source.git").await, Some(LocalClone { root: root("source.git"), origin: None, upstream: None }));
     assert_eq!(at("missing").await, None);
     assert_eq!(clone_at(&format!("file://{}", source.location())).await, None);
 }
@@ -348,4 +349,38 @@ async fn a_poll_shares_the_listing_of_a_follower_only_if_that_comes_when_the_pol
         }
         assert_eq!(poll.await, Ok([(MAIN.to_owned(), if is_shared { listed } else { later })].into()));
     }
+}
+
+#[tokio::test]
+async fn a_mirror_whose_configuration_is_empty_is_fetched_again() {
+    let source = Source::new();
+    source.commit("First");
+    let mut follower = follow(&source, &source.location());
+    follower.fetch().await;
+    fs::write(source.path("mirror/config"), "").unwrap();
+    fs::write(source.path("mirror/HEAD"), "ref: refs/heads/main\n").unwrap();
+    let second = source.commit("Second");
+    assert!(follower.fetch().await);
+    assert_eq!(follower.title(&second), "Second");
+}
+
+#[tokio::test]
+async fn a_fetch_ends_when_the_disk_runs_short_and_is_not_tried_again_until_there_is_more_room() {
+    let source = Source::new();
+    source.commit("First");
+    // Each look at the disk takes the next of these, and then the last.
+    let spare = Arc::new(Mutex::new(vec![0, 100 << 20]));
+    let looks = Arc::clone(&spare);
+    let spare_bytes = move || {
+        let mut looks = looks.lock().unwrap();
+        if looks.len() > 1 { looks.pop() } else { looks.first().copied() }
+    };
+    let git = Git::new(&source.location(), source.path("mirror"), None).sharing(Host::default(), Arc::new(spare_bytes));
+    let mut follower = Follower::new(git);
+    for _ in 0..2 {
+        assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "has no room for the mirror");
+        *spare.lock().unwrap() = vec![100 << 20];
+    }
+    *spare.lock().unwrap() = vec![200 << 20];
+    assert!(follower.fetch().await);
 }
