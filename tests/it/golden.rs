@@ -3,6 +3,7 @@
 //! `PLIMSOLL_GOLDEN=write cargo test --test e2e golden` (or `cargo tidy-up`) writes what is missing or has
 //! changed. A new file is a new version; a changed one breaks compatibility.
 
+mod descriptions;
 mod environments;
 mod grpc;
 mod ledger;

@@ -4,6 +4,7 @@ mod backlog;
 mod comparison;
 mod deployments;
 mod environments;
+mod guards;
 mod projects;
 mod repositories;
 mod repositories_tags;

@@ -24,6 +24,7 @@ mod releases;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod title;
 mod version;
 
 pub use clue::{Number, Sign};
@@ -33,5 +34,5 @@ pub use containment::{ChangeStatus, Containment, Doubt, Presence};
 pub use graph::Vertex;
 pub use refs::{Refs, TagTarget, matches_pattern};
 pub use releases::Release;
-pub use snapshot::History;
-pub use version::has_version;
+pub use snapshot::{History, ReportedMerge};
+pub use version::{has_version, is_release_branch};

@@ -281,11 +281,20 @@ impl Config {
         let unread = (1..).zip(tenants).filter(|(_, tenant)| !has_reader(tenant));
         let unread =
             unread.map(|(place, tenant)| format!("the tenant {tenant} of repository {place} has no API token"));
+        let environments = self.validation.environments.iter().filter(|one| !has_reader(&one.tenant));
+        let environments = environments
+            .map(|one| format!("the tenant {} of the environment {} has no API token", one.tenant, one.name));
+        let webhooks = self.validation.webhooks.iter().filter_map(|webhook| {
+            let tenant = webhook.tenant.as_ref().filter(|tenant| !has_reader(tenant))?;
+            Some(format!("the tenant {tenant} of the webhook {} has no API token", webhook.name))
+        });
         let of_issuers = self.validation.issuers.iter().flat_map(IssuerOptions::warnings);
         unsafe_tokens
             .chain(has_both.then(|| both.to_owned()))
             .chain(without_token)
             .chain(unread)
+            .chain(environments)
+            .chain(webhooks)
             .chain(of_issuers)
             .collect()
     }

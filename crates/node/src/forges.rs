@@ -7,23 +7,30 @@
 //!   a push in `webhook`.
 //! - `recorder` decides which reports count, and submits them.
 //! - `webhook` is the shared part of the routes.
-//! - `poller` schedules the repositories of a token, `topic` chooses what to ask, and `listing` reads pages through [`crate::forge_api`].
+//! - `poller` schedules the repositories of a token, and `pace` keeps them frugal. Each `topic` chooses what to ask: `merges`, `checks` or
+//!   `deployments`. `listing` reads pages through [`crate::forge_api`].
 //! - `comments` is the only part that writes to a forge.
 //! - `settings` make the `options`.
 
+mod checks;
 pub(crate) mod comments;
 mod commit_status;
+mod deployments;
 pub(crate) mod gitea;
 pub mod github;
 pub(crate) mod gitlab;
 mod listing;
+mod merges;
 pub(crate) mod options;
+mod pace;
 pub(crate) mod poller;
 mod polling;
 mod recorder;
 mod report;
 pub(crate) mod settings;
 pub(crate) mod state;
+#[cfg(test)]
+mod tests;
 mod topic;
 pub(crate) mod webhook;
 

@@ -186,6 +186,11 @@ fn product_settings(
     platform: &mut Platform,
     validation: ValidationSetup,
 ) -> Result<Settings, StartError> {
+    let (projections, free_bytes, reserve_bytes) =
+        (app.projections.clone(), Arc::clone(&app.free_bytes), app.reserve_bytes);
+    let spare_bytes =
+        move || Some(free_bytes()?.saturating_sub(reserve_bytes).saturating_sub(projections.room_needed()));
+    validation.mirror_room.measure_with(Arc::new(spare_bytes));
     let bucket = |storage| Bucket::new(storage, options.packages.bucket.folder(), platform.seed);
     let has_ledger = platform.directory.as_ref().is_some_and(|directory| Directory::has_ledger(directory.path()));
     Ok(Settings {

@@ -26,6 +26,7 @@ use crate::tasks::supervisor::Supervisor;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 use crate::validation::state::Validation;
+use crate::whereabouts::comparisons_in_progress::ComparisonsInProgress;
 use crate::whereabouts::lookup::Indexes;
 use crate::whereabouts::merge_times::MergeTimes;
 use crate::whereabouts::state::WhereState;
@@ -101,6 +102,7 @@ impl Products {
             repositories: repositories.clone(),
             environments: Arc::clone(&environments),
             merge_times: MergeTimes::default(),
+            comparisons: ComparisonsInProgress::default(),
         });
 
         announcements::start(supervisor, &forges, &environments, &settings.webhooks, dialer.as_ref());

@@ -1,7 +1,7 @@
 //! Answers "where is my change?" from this node's copies of both planes and of the repositories. It writes nothing, and asks no other node.
 //!
 //! - `search` finds what a text names, `asked_change` connects that with its pull request and its commit, and `located_change` finds it
-//!   in the history of a repository.
+//!   in the history of a repository. `stack` finds the pull requests that have carried a stacked pull request on.
 //! - The `answer_builder` collects the steps: asked for and tracked from `origin_steps`; merged, validated and released from `branch_steps`
 //!   and `verdict`; packaged and running from `deployment_steps`. `not_found` says why there is no step.
 //! - `comparison` is the same backwards: the changes between two `sides`. `explanation` has the words of both, and
@@ -18,6 +18,7 @@ mod asked_change;
 mod branch_steps;
 pub(crate) mod comparison;
 mod comparison_route;
+pub(crate) mod comparisons_in_progress;
 mod deployment_steps;
 pub(crate) mod explanation;
 mod located_change;
@@ -32,6 +33,7 @@ pub(crate) mod routes;
 mod search;
 pub(crate) mod sides;
 mod source;
+mod stack;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;

@@ -19,6 +19,8 @@
 //! | 13 | the results of builds for the projects of a monorepo |
 //! | 14 | facts of [version 3](crate::record::v3), and the question `covered` |
 //! | 15 | promises in feeds, and the question `tip` |
+//! | 16 | the questions `time` and `echo`, and requests that members pass on |
+//! | 17 | the descriptions of merges, and objections to deployments |
 
 pub mod blobs;
 pub mod ledger;
@@ -32,7 +34,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 16;
+pub const NEWEST: u16 = 17;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -75,6 +77,9 @@ pub const TELLS_TIME: u16 = 16;
 
 /// From this version on nodes pass on requests for each other, and answer the question `echo`.
 pub const PASSES_ON: u16 = 16;
+
+/// From this version on nodes know the descriptions of merges, and objections to deployments.
+pub const HAS_DESCRIPTIONS: u16 = 17;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -8,6 +8,7 @@ use plimsoll_tests::trunk::send;
 use serde_json::{Value, json};
 
 use super::deploying::{MARKER, announce, deploy, states, until_announced};
+use super::github;
 use super::gitlab::deployment;
 use super::server::USER;
 use super::team::{Team, with};
@@ -184,4 +185,32 @@ fn an_app_without_a_user_finds_its_comment_after_a_crash_in_the_middle_of_a_depl
     until_announced(&team.trunk, event);
     assert_eq!([1, 2].map(|number| told(&team, number)), [[IN_STAGING]; 2]);
     assert_eq!(team.server.count("issues/comments"), 0, "a true comment is not edited");
+}
+
+#[test]
+fn no_comment_is_written_for_a_number_from_upstream_or_with_a_doubt() {
+    let team = team_at("github");
+    let [_, doubted, _] = [1, 2, 3].map(|number| merge(&team, number));
+    let own = json!({"state": "closed", "merged": true, "merge_commit_sha": team.commits[0]});
+    team.server.state().items.insert("pulls/1".into(), own);
+    announce(
+        &team.trunk,
+        "staging",
+        &team.trunk.commit(&format!("Calm the pager\n\nThis reverts commit {doubted}, in part.")),
+    );
+    assert_eq!([1, 2, 3].map(|number| told(&team, number).len()), [0, 0, 1]);
+}
+
+#[test]
+fn a_comment_shows_the_doubt_about_another_environment() {
+    let mut team = Team::at("github", &["ci"]);
+    let commit = merge(&team, 1);
+    team.serve(1, &config(&team));
+    announce(&team.trunk, "staging", &team.commits[2]);
+    for (second, state) in [(1, "success"), (2, "failure")] {
+        team.deliver("web", &github::deployment(second, &commit, state, &json!({"id": 1})));
+    }
+    announce(&team.trunk, "staging", &commit);
+    let body = comments(&team, 1)[0]["body"].as_str().unwrap().to_owned();
+    assert!(body.contains("(a deployment of this commit has failed since)"), "{body}");
 }

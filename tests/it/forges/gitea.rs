@@ -135,3 +135,23 @@ fn each_pull_request_has_one_true_comment_though_the_leader_is_killed_at_each_de
     assert!(html.contains("@acme &lt;b&gt;eu&lt;/b&gt; [a](b) #1</code>"), "{html}");
     assert!(html.contains("<li>") && !html.contains("<a "), "{html}");
 }
+
+#[test]
+fn a_stacked_pull_request_is_found_with_its_parent_after_both_branches_are_deleted() {
+    let Some(gitea) = with_repository() else { return };
+    for (head, base) in [("feature", "main"), ("top", "feature")] {
+        let file = json!({"content": "eA==", "branch": base, "new_branch": head, "message": head});
+        gitea.post(&format!("/repos/acme/web/contents/{head}"), &file);
+        gitea.post("/repos/acme/web/pulls", &json!({"base": base, "head": head, "title": format!("Add the {head}")}));
+    }
+    for number in [2, 1] {
+        let how = json!({"Do": "squash", "MergeTitleField": "Land", "delete_branch_after_merge": true});
+        until("Gitea merges", || {
+            gitea.send("POST", &format!("/repos/acme/web/pulls/{number}/merge"), &how).status == 200
+        });
+    }
+    let parent = gitea.send("GET", "/repos/acme/web/pulls/1", &Value::Null).json();
+    let node = node(&gitea, 1);
+    until_step(&node, "acme/web#2", "merged", parent["merge_commit_sha"].as_str().unwrap());
+    assert_eq!(run(&node.node().url, &["where", "2"]).json()["title"], "Add the top");
+}

@@ -9,7 +9,7 @@ pub(super) fn merge(number: u64, commit: &str) -> Fact {
     pull_request(number, commit, &json!({}))
 }
 
-fn pull_request(number: u64, commit: &str, changes: &Value) -> Fact {
+pub(super) fn pull_request(number: u64, commit: &str, changes: &Value) -> Fact {
     let merged = json!({
         "id": number + 900, "number": number, "html_url": format!("https://git.example/acme/$name/pull/{number}"), "state": "closed",
         "merged": true, "merged_at": time(number), "updated_at": time(number), "merge_commit_sha": commit,
@@ -33,7 +33,7 @@ pub(super) fn workflow(second: u64, commit: &str, conclusion: &str, changes: &Va
     Fact { event: "workflow_run", delivery: json!({"workflow_run": run}), listed: vec![("actions/runs".into(), run)] }
 }
 
-fn status(second: u64, commit: &str, context: &str, state: &str) -> Fact {
+pub(super) fn status(second: u64, commit: &str, context: &str, state: &str) -> Fact {
     let status =
         json!({"id": second, "context": context, "state": state, "created_at": time(second), "target_url": null});
     Fact {
@@ -43,26 +43,27 @@ fn status(second: u64, commit: &str, context: &str, state: &str) -> Fact {
     }
 }
 
-fn check_run(second: u64, commit: &str, app: &str, branch: Option<&str>) -> Fact {
-    let suite = json!({"id": second, "head_branch": branch});
-    let run = json!({
+/// The check run `lint`, in the suite with the same id.
+pub(super) fn check_run(second: u64, commit: &str, app: &str, changes: &Value) -> Fact {
+    let passed = json!({
         "id": second, "name": "lint", "head_sha": commit, "conclusion": "success", "completed_at": time(second),
         "app": {"slug": app}, "check_suite": {"id": second},
     });
-    Fact {
-        event: "check_run",
-        delivery: json!({"check_run": with(run.clone(), &json!({"check_suite": suite}))}),
-        listed: vec![(format!("commits/{commit}/check-runs"), run), (format!("commits/{commit}/check-suites"), suite)],
-    }
+    let run = with(passed, changes);
+    let mut listed = vec![(format!("commits/{commit}/check-runs"), run.clone())];
+    listed.extend(
+        (app == "github-actions").then(|| (format!("actions/runs/{}/jobs", run["check_suite"]["id"]), run.clone())),
+    );
+    Fact { event: "check_run", delivery: json!({"check_run": run}), listed }
 }
 
 pub(super) fn deployment(second: u64, commit: &str, state: &str, changes: &Value) -> Fact {
     let deployment =
         with(json!({"id": second, "sha": commit, "environment": "production", "updated_at": time(second)}), changes);
-    let status = json!({"id": second, "state": state, "created_at": deployment["updated_at"], "environment_url": ""});
+    let status = json!({"id": second, "state": state, "created_at": deployment["updated_at"], "environment_url": "", "log_url": deployment["log_url"]});
     Fact {
         event: "deployment_status",
-        delivery: json!({"deployment": deployment, "deployment_status": status}),
+        delivery: json!({"deployment": deployment, "deployment_status": status, "workflow_run": deployment["run"]}),
         listed: vec![
             (format!("deployments/{}/statuses", deployment["id"]), status),
             ("deployments".into(), deployment),
@@ -100,19 +101,18 @@ fn all_named_checks_must_pass_on_whatever_page_they_are() {
         status(1, a, "buildkite/web", "success"),
         status(2, a, "buildkite/web", "pending"),
         status(3, a, "coverage", "failure"),
-        check_run(4, a, "linter", Some("main")),
+        check_run(4, a, "linter", &json!({})),
         status(5, b, "buildkite/web", "success"),
         status(6, b, "buildkite/web", "error"),
-        check_run(7, b, "linter", Some("main")),
+        check_run(7, b, "linter", &json!({})),
         status(8, c, "buildkite/web", "success"),
-        check_run(9, c, "linter", None),
         workflow(10, c, "success", &json!({"event": "pull_request"})),
-        check_run(10, c, "github-actions", Some("main")),
+        check_run(10, c, "github-actions", &json!({})),
     ];
     team.learns(&facts, &["A green", "B failed"]);
 
     let c = &team.commits[2];
-    team.server.add(&[workflow(11, c, "success", &json!({})), check_run(11, c, "github-actions", Some("main"))]);
+    team.server.add(&[workflow(11, c, "success", &json!({})), check_run(11, c, "github-actions", &json!({}))]);
     team.until_known("polled", &["A green", "B failed", "C green"]);
 }
 

@@ -88,3 +88,14 @@ fn the_next_leader_continues_to_poll() {
     team.server.add(&[deployment(4, &team.commits[0], "success", &json!({}))]);
     team.until_known("web", &["#1 is C", "C green", "production runs A"]);
 }
+
+#[test]
+fn an_error_of_the_forge_shows_without_the_token_and_only_to_its_own_tenant() {
+    let mut team = team();
+    team.server.state().faults.insert("/pulls", (400, String::new()));
+    team.serve(1, &(team.tables("web", 1) + &team.tables("api", 1).replace("'acme'", "'other'")));
+    team.until_status("refused for [token]");
+    let status = team.get("/cluster");
+    assert!(!status.to_string().contains(TOKEN));
+    assert!(status["sources"].as_array().unwrap().iter().all(|source| source["tenant"] == "acme"), "{status}");
+}

@@ -37,7 +37,7 @@ pub(super) struct Server {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) lists: BTreeMap<String, Vec<Value>>,
-    /// Single pull requests, by their paths below the repository.
+    /// Single pull requests, runs and commits, by their paths below the repository.
     pub(super) items: BTreeMap<String, Value>,
     last_comment: u64,
     /// Requests whose method and target contain the key get this status and these header lines.
@@ -147,19 +147,25 @@ impl State {
         if let Some((_, (status, head))) =
             self.faults.iter().find(|(text, _)| format!("{method} {target}").contains(**text))
         {
-            return (*status, head.clone(), String::new());
+            // Some gateways repeat the request in their errors.
+            return (*status, head.clone(), json!({"message": format!("refused for {TOKEN}")}).to_string());
         }
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let (content, link) = match &path.split('/').collect::<Vec<_>>()[..] {
             ["", "user"] => (json!({"login": USER, "username": USER}), String::new()),
+            ["", "graphql"] if sent.contains("Deployment") => {
+                (json!({"data": {"node": {"state": "ACTIVE"}}}), String::new())
+            }
             ["", "graphql"] => (json!({"data": {"viewer": {"login": USER}}}), String::new()),
             ["", "repos", _, _, rest @ ..] | ["", "projects", _, rest @ ..] if method != "GET" => {
                 return (self.write(method, rest, sent), String::new(), String::new());
             }
-            [.., list @ ("pulls" | "merge_requests"), number] => match self.items.get(&format!("{list}/{number}")) {
-                Some(item) => (item.clone(), String::new()),
-                None => return (404, String::new(), String::new()),
-            },
+            [.., list @ ("pulls" | "merge_requests" | "runs" | "commits"), number] => {
+                match self.items.get(&format!("{list}/{number}")) {
+                    Some(item) => (item.clone(), String::new()),
+                    None => return (404, String::new(), String::new()),
+                }
+            }
             ["", "projects", _, "pipelines", id] => (self.lists[&format!("pipelines/{id}")][0].clone(), String::new()),
             ["", "repos", _, _, list @ ..] | ["", "projects" | "repositories", _, list @ ..] => {
                 self.page(&list.join("/"), query)
@@ -194,7 +200,7 @@ impl State {
         let content = match list.rsplit('/').next().unwrap() {
             "runs" => json!({"workflow_runs": page}),
             "check-runs" => json!({"check_runs": page}),
-            "check-suites" => json!({"check_suites": page}),
+            "jobs" => json!({"jobs": page}),
             _ => json!(page),
         };
         // As behind a reverse proxy, only the query of the link is right.

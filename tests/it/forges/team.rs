@@ -149,6 +149,34 @@ impl Team {
         });
     }
 
+    /// The steps of a kind, each as its name, state and doubt.
+    pub(super) fn steps(&self, change: &str, kind: &str) -> Vec<String> {
+        let answer = self.get(&format!("/where?of={}", change.replace('#', "%23")));
+        let steps = answer["steps"].as_array().into_iter().flatten().filter(|step| step["kind"] == kind);
+        let words = |step: &Value| {
+            ["name", "state", "doubt"]
+                .map(|field| step[field].as_str())
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
+        steps.map(|step| words(step).rsplit('/').next().unwrap().to_owned()).collect()
+    }
+
+    #[track_caller]
+    #[expect(clippy::print_stdout, reason = "a test that fails shows the steps instead")]
+    pub(super) fn until_running(&self, change: &str, expected: &[&str]) {
+        let mut last = None;
+        until(&format!("{change} has {expected:?}"), || {
+            let steps = self.steps(change, "running");
+            if last.as_ref() != Some(&steps) {
+                println!("{change} has {steps:?}");
+            }
+            *last.insert(steps) == expected
+        });
+    }
+
     /// Waits until `plimsoll status` shows a text.
     #[track_caller]
     pub(super) fn until_status(&self, text: &str) {

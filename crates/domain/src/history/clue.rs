@@ -41,6 +41,9 @@ pub(super) struct Clue {
 pub(super) enum Link {
     /// The target is the commit's own number: `Log in (#7)`.
     Merges,
+    /// `Closes #7` in the body of a commit without a number of its own. Maintainers who push pull requests by hand write that, but #7
+    /// may as well be an issue.
+    Closes,
     /// A copy of a commit that it names by its id: `(cherry picked from commit 4f1c2e9)`.
     Copies,
     /// A copy of a pull request, on a branch that lacks the pull request: `Backport of #7`.

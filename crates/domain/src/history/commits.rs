@@ -10,8 +10,9 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use super::clue::{Clue, Key};
-use super::message::{authorship_key, read, title_in_body};
+use super::message::{read, title_in_body};
 use super::object_id::ObjectId;
+use super::title::authorship_key;
 use crate::ledger::validation::{Commit, CommitId, Label};
 use crate::timestamp::UnixNanos;
 use crate::whereabouts::RepositoryName;

@@ -11,17 +11,17 @@ use super::clue::Number;
 use super::containment::{ChangeStatus, Containment, Presence};
 use super::graph::Vertex;
 use super::links::Effect;
-use super::snapshot::History;
+use super::snapshot::{History, ReportedMerge};
 use crate::ledger::validation::CommitId;
 
 /// The most commits that lie on one side only. Two releases of Linux are some 15,000 apart.
 const COMMITS_APART_MAX: usize = 100_000;
 
-/// The merges that a forge has reported. They count where a message has no number, as after a rebase.
+/// The merges that a forge has reported. They beat the numbers in messages, and are all there is after a rebase.
 pub trait ReportedMerges {
     fn number_of(&self, commit: &CommitId) -> Option<Number>;
 
-    fn commit_of(&self, number: Number) -> Option<CommitId>;
+    fn merge_of(&self, number: Number) -> Option<ReportedMerge>;
 }
 
 /// A pull request with its merge, or a commit without a pull request.
@@ -164,7 +164,7 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         let History { graph, numbers, links, .. } = self.history;
         let named = graph.clues(commit).iter().filter_map(|clue| numbers.own(clue.target));
         let only_reported = named.filter(|number| self.history.merge_of(*number).is_none()).filter_map(|number| {
-            let merge = graph.vertex_of(&self.reports.commit_of(number)?)?;
+            let merge = graph.vertex_of(&self.reports.merge_of(number)?.commit)?;
             let acts = |(by, effect): &(Vertex, Effect)| *by == commit && *effect != Effect::Doubts;
             links.naming(graph, numbers, number, merge).iter().any(acts).then_some(merge)
         });
@@ -198,11 +198,16 @@ impl<Reports: ReportedMerges> Changes<'_, Reports> {
         pull_request.unwrap_or(Change { commit, number: None })
     }
 
-    /// The pull request that this very commit has merged, according to its message or else to a report.
+    /// The pull request that this very commit has merged, according to a report or else to its message.
     fn claimed_by(&self, commit: Vertex) -> Option<Change> {
-        if let Some(number) = self.history.merged_with(commit) {
-            return Some(Change { commit: self.history.merge_of(number)?, number: Some(number) });
+        let history = self.history;
+        if let Some(number) = self.reports.number_of(&history.id(commit)) {
+            return Some(Change { commit, number: Some(number) });
         }
-        self.reports.number_of(&self.history.id(commit)).map(|number| Change { commit, number: Some(number) })
+        let number = history.merged_with(commit)?;
+        let reported = self.reports.merge_of(number);
+        let merge = history.merge_with_report(number, reported.as_ref())?;
+        (reported.is_none() || history.is_same_merge(merge, commit))
+            .then_some(Change { commit: merge, number: Some(number) })
     }
 }

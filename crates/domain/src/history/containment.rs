@@ -59,6 +59,14 @@ pub enum Doubt {
     MayBeReverted(Vertex),
     PartlyReverted(Vertex),
     PartlyCopied(Vertex),
+    /// The copy has the title of the change, and no other trace of it.
+    OnlySameTitle(Vertex),
+    /// This commit has squashed the branch that the change was merged into. Git no longer has the later commits of that branch.
+    MayBeMissingFrom(Vertex),
+    /// An unrelated commit has the same number, as in a fork.
+    SharesNumber(Vertex),
+    /// The commit is from before the repository began to count from #1 again.
+    NumberOfFormerProject,
 }
 
 /// What a commit has of a change.
@@ -84,6 +92,10 @@ pub struct Containment {
     stretches: Vec<Stretch>,
     regions: Vec<Region>,
     all_parts: Parts,
+    /// The events that count as copies by their title alone, each with its index.
+    namesakes: Vec<(usize, Vertex)>,
+    /// Why the change that is followed may be the wrong change. Each status without a doubt of its own has this doubt.
+    identity_doubt: Option<Doubt>,
 }
 
 /// Commits of one region that follow each other on first-parent lines.
@@ -126,7 +138,8 @@ pub(super) struct ChangeCommits {
     pub(super) head: Option<Vertex>,
     /// The parts, sorted.
     pub(super) parts: Vec<Vertex>,
-    /// Commits that act on the whole change, and that the links lack: they name the number of a merge that was only reported.
+    /// Commits that act on the whole change, and that the links lack: they name the number of a merge that was only reported, or have
+    /// squashed the branch that the change was merged into.
     pub(super) named: Vec<(Vertex, Effect)>,
 }
 
@@ -170,6 +183,7 @@ impl Containment {
             events.insert(whole, Event { adds: all_parts, ..Event::default() });
         }
         let start = events.first_key_value().map_or(0, |(first, _)| first.index());
+        let is_namesake = |one: &Vertex| links.namesakes.contains(one) && *one != origin && Some(*one) != head;
         let mut containment = Self {
             origin,
             start,
@@ -177,9 +191,17 @@ impl Containment {
             stretches: vec![Stretch { region: 0, first: Vertex(0), before: 0 }],
             regions: vec![Region { events: vec![0; events.len().div_ceil(64)], ..Region::default() }],
             all_parts,
+            namesakes: events.keys().copied().enumerate().filter(|(_, event)| is_namesake(event)).collect(),
+            identity_doubt: None,
         };
         containment.sweep(graph, &events);
         containment
+    }
+
+    /// Says why the change that is followed may be the wrong change.
+    #[must_use]
+    pub fn with_doubt(self, identity_doubt: Option<Doubt>) -> Self {
+        Self { identity_doubt, ..self }
     }
 
     pub fn at(&self, vertex: Vertex) -> ChangeStatus {
@@ -208,15 +230,19 @@ impl Containment {
     }
 
     fn status(&self, region: usize) -> ChangeStatus {
-        let Region { present, reverted, cause, has_original, doubt, .. } = self.regions[region];
+        let Region { present, reverted, cause, has_original, doubt, ref events } = self.regions[region];
+        let namesake =
+            self.namesakes.iter().find(|(bit, _)| !has_original && events[bit / 64] & (1 << (bit % 64)) != 0);
+        let only_title = namesake.map(|(_, copy)| Doubt::OnlySameTitle(*copy));
         let (presence, doubt) = match (present, reverted) {
             (0, 0) => (Presence::Absent, None),
             (0, _) => (Presence::Reverted, None),
-            _ if present == self.all_parts => (Presence::Present, doubt.map(Doubt::MayBeReverted)),
+            _ if present == self.all_parts => (Presence::Present, doubt.map(Doubt::MayBeReverted).or(only_title)),
             _ if present | reverted == self.all_parts => (Presence::Present, cause.map(Doubt::PartlyReverted)),
             _ => (Presence::Absent, cause.map(Doubt::PartlyCopied)),
         };
-        ChangeStatus { presence, cause, has_original, doubt }
+        let matters = |doubt: &Doubt| presence == Presence::Present || !matches!(doubt, Doubt::MayBeMissingFrom(_));
+        ChangeStatus { presence, cause, has_original, doubt: doubt.or(self.identity_doubt.filter(matters)) }
     }
 
     /// Assigns a stretch to each vertex from the first event on.

@@ -1,8 +1,8 @@
 //! The habits of forges and people in the messages of commits. A new habit is one row.
 
 use self::Form::{
-    BackportWord, BareOrigin, ChangeId, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord, ReapplyWord,
-    RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
+    BackportWord, BareOrigin, ChangeId, Closing, CopiedId, DoubtBefore, DoubtWord, Group, Origin, OtherWord,
+    ReapplyWord, RevertLine, RevertWord, RevertedId, Trailer, Wrapper,
 };
 use super::clue::Sign::{self, Bang, Hash};
 
@@ -16,6 +16,8 @@ pub(super) enum Form {
     Group(&'static str, Sign),
     /// Begins a line of the body that names the pull request. The sign is for bare digits.
     Trailer(&'static str, Sign),
+    /// Begins a line of the body that names a pull request or an issue. It is read only if the commit has no other number.
+    Closing(&'static str),
     /// What is before and after the id of the original in the body.
     CopiedId(&'static str, &'static str),
     /// What is before the numbers or ids of the originals in the body, unless the commit is a revert.
@@ -78,6 +80,7 @@ static FORMS: &[(Form, &str, &str)] = &[
     (Trailer("pull-request:", Hash), "A (#9)\n\nPull-Request: #7", "Merges #9, Backports #7"),
     (Trailer("pr-url:", Hash), "A (#7)\n\nPR-URL: https://github.com/acme/web/pull/7", "Merges #7"),
     (Trailer("backport-pr-url:", Hash), "A\n\nPR-URL: #7\nBackport-PR-URL: #9", "Merges #9, Backports #7"),
+    (Closing("closes"), "A\n\nFixes #3\nCloses #7\nCloses: https://github.com/acme/web/pull/8", "Closes #8, Closes #7"),
     (CopiedId("cherry picked from commit", ""), "A\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a"),
     (CopiedId("cherry-picked from commit", ""), "A\n\nCherry-picked from commit 4f1c2e9a", "Copies 4f1c2e9a"),
     (CopiedId("commit ", " upstream"), "A\n\ncommit 4f1c2e9a upstream.", "Copies 4f1c2e9a"),
@@ -143,6 +146,8 @@ mod tests {
         ("Merge pull request #9 from a/revert-8-x\n\nA\n\nThe backport of #7 broke it", "Merges #9, Reverts(Reference) 8"),
         ("Revert \"A\"\n\n(cherry picked from commit 4f1c2e9a)", "Copies 4f1c2e9a, Reverts(QuotedTitle) 'A'"),
         ("A\n\nWe cannot backport #17", ""),
+        ("A (#9)\n\nCloses #7", "Merges #9"),
+        ("A\n\nThis closes #7.\nCloses https://github.com/acme/web/issues/8", ""),
         ("Add a test before we reland #57 (#59)", "Merges #59"),
         ("Soon we reland \"A\"", ""),
         ("[1.2] fix(ui): Reland \"A\"", "Reapplies(QuotedTitle) 'A'"),

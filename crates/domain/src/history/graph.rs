@@ -176,6 +176,10 @@ impl Graph {
         self.oldest_parents[vertex.index() / BLOCK]
     }
 
+    pub(super) fn is_revert(&self, vertex: Vertex) -> bool {
+        self.clues(vertex).iter().any(|clue| matches!(clue.link, Link::Reverts(_)))
+    }
+
     pub(super) fn is_merge(&self, vertex: Vertex) -> bool {
         self.parents(vertex).len() > 1
     }

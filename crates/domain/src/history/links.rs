@@ -6,12 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clue::{Clue, Key, Link, Number, Target};
 use super::graph::{Graph, Vertex};
-use super::message::{plain_title, speaks_of_backport, title_keys};
+use super::message::title_keys;
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
+use super::title::{plain_title, speaks_of_backport};
 
 /// The most commits with a quoted title that are tried, nearest first. Titles such as `Update dependencies` repeat.
 const NAMESAKES_MAX: usize = 200;
+
+/// The fewest words of a title that tell a backport by themselves.
+const TITLE_WORDS_MIN: usize = 3;
 
 /// How deep reverts of reverts are followed to tell which of two commits with one title is in force.
 const REAPPLICATIONS_MAX: usize = 4;
@@ -31,6 +35,8 @@ pub(super) struct Links {
     /// The other way round: what each revert takes out.
     pub(super) reverted: Relation,
     pub(super) doubts: Relation,
+    /// The copies that nothing but their title links to an original.
+    pub(super) namesakes: BTreeSet<Vertex>,
     /// The commits that name a number and have not merged it. A report may tell of a merge that git has no trace of.
     by_number: BTreeSet<(u32, Vertex)>,
 }
@@ -75,6 +81,7 @@ impl Links {
         graph.vertices().for_each(|vertex| linker.link_copies(vertex));
         linker.link_twins(|vertex| graph.record(vertex).authorship);
         linker.link_twins(|vertex| texts(graph, vertex, |link| link == Link::SameChange).next());
+        linker.link_namesakes();
         linker.links
     }
 
@@ -120,12 +127,14 @@ impl Links {
 
     /// A number in a message may only refer to a pull request. It means a copy on a branch that lacks the original.
     ///
-    /// `Log in (#7) (#9)` on `1.x` is a backport of #7. On a branch that has #7, it is a follow-up.
+    /// `Log in (#7) (#9)` on `1.x` is a backport of #7. On a branch that has #7, it is a follow-up. `Draw charts (#7)` on the default
+    /// branch is no backport either: a fork gets such titles from its upstream.
     fn is_backport(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
         let is_later = || graph.record(copy).committed_at() >= graph.record(original).committed_at();
         let has_its_title = || plain_title(graph.title(copy)) == plain_title(graph.title(original));
         let is_in_time = match link {
             Link::Backports => true,
+            Link::Merges if graph.is_in_default_branch(copy) => has_its_title(),
             Link::Merges | Link::Follows => (is_later() && !graph.are_strangers(original, copy)) || has_its_title(),
             _ => false,
         };
@@ -208,7 +217,7 @@ impl Linker<'_> {
         for clue in self.graph.clues(vertex) {
             let original = self.resolve(vertex, clue);
             if let Some(number) = self.numbers.own(clue.target)
-                && (clue.link != Link::Merges || original.is_some())
+                && (!matches!(clue.link, Link::Merges | Link::Closes) || original.is_some())
             {
                 self.links.by_number.insert((number.value, vertex));
             }
@@ -246,6 +255,38 @@ impl Linker<'_> {
                 if !is_backport && !is_on_its_line && !graph.is_merge(first) {
                     self.link(Effect::Copies, other, first, false);
                 }
+            }
+        }
+    }
+
+    /// A backport may have nothing but the title of its original: `[1.x] Escape the name (#20)` for `Escape the name (#7)`.
+    ///
+    /// Titles such as `Fix typo` and `Update all dependencies` repeat. So the title must have several words, the default branch must have
+    /// it only once, and the copy must be the later commit, on a branch that lacks the original. It counts with a doubt.
+    fn link_namesakes(&mut self) {
+        let graph = self.graph;
+        let title = |vertex| Some(plain_title(graph.title(vertex))).filter(|_| !graph.is_merge(vertex));
+        let is_unlinked = |copy: &Vertex| {
+            !graph.is_in_default_branch(*copy)
+                && !graph.is_revert(*copy)
+                && self.links.originals.of(*copy).next().is_none()
+        };
+        let is_telling = |title: &&str| title.split_whitespace().count() >= TITLE_WORDS_MIN;
+        let keyed = |copy| Some((copy, Key::of([title(copy).filter(is_telling)?])));
+        let copies: Vec<_> = graph.vertices().filter(is_unlinked).filter_map(keyed).collect();
+        let mut originals: BTreeMap<Key, Vec<Vertex>> = copies.iter().map(|(_, key)| (*key, Vec::new())).collect();
+        for vertex in graph.vertices().take_while(|vertex| !copies.is_empty() && graph.is_in_default_branch(*vertex)) {
+            if let Some(namesakes) = title(vertex).and_then(|title| originals.get_mut(&Key::of([title]))) {
+                namesakes.push(vertex);
+            }
+        }
+        for (copy, key) in copies {
+            if let [original] = originals[&key][..]
+                && graph.record(copy).committed_at() > graph.record(original).committed_at()
+                && !graph.is_ancestor(original, copy)
+            {
+                self.link(Effect::Copies, original, copy, false);
+                self.links.namesakes.insert(copy);
             }
         }
     }

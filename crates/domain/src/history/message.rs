@@ -1,16 +1,13 @@
 //! Reads the message of a commit, in the forms of [`super::forms`].
 
-use std::iter::successors;
-
 use super::clue::{Clue, Key, Link, Rank, Sign, Target};
 use super::forms::{Form, forms};
-use super::references::{References, clip, commit, digits, number, places, split_word, strip};
+use super::references::{References, clip, commit, digits, number, places, split_word};
+use super::title::{groups, without_groups, without_tag};
 use crate::whereabouts::RepositoryName;
 
 /// The most clues that one message gives.
 const CLUES_MAX: usize = 256;
-/// The most groups, such as `(#7)`, that are read at the end of a title.
-const GROUPS_MAX: usize = 16;
 /// The most bytes of a title that are searched for references.
 const TITLE_MAX: usize = 4096;
 /// The greatest distance in bytes from "revert" to a reference that counts as a mention.
@@ -27,6 +24,7 @@ pub(super) fn read<'a>(message: &'a str, repository: Option<&RepositoryName>) ->
     let branch = wrapper.as_ref().map_or("", |wrapper| wrapper.branch).to_ascii_lowercase();
     let body = own_words(body);
     reader.merges(title, wrapper.as_ref(), &body);
+    reader.closes(&body);
     let in_text = Undoing::of(&text).filter(Undoing::counts_in_title);
     let in_branch = Undoing::of(&branch);
     reader.copies(&body, in_text.iter().chain(&in_branch).any(|undoing| !undoing.is_reapply));
@@ -66,21 +64,6 @@ pub(super) fn title_keys(title: &str) -> impl Iterator<Item = Key> {
     keys.into_iter()
 }
 
-/// The title without `[1.2] ` before it and `(#7)` after it.
-pub(super) fn plain_title(title: &str) -> &str {
-    without_tag(without_groups(title))
-}
-
-pub(super) fn speaks_of_backport(title: &str) -> bool {
-    let title = title.to_ascii_lowercase();
-    forms().any(|form| matches!(form, Form::BackportWord(word) if title.contains(word)))
-}
-
-/// The key that a commit shares with its copies: a cherry-pick keeps the author, the author date and the title.
-pub(super) fn authorship_key(authorship: &str, title: &str) -> Key {
-    Key::of([authorship, plain_title(title)])
-}
-
 fn first_line(text: &str) -> (&str, &str) {
     let text = text.trim_start();
     let (line, rest) = text.split_once('\n').unwrap_or((text, ""));
@@ -95,34 +78,6 @@ fn own_words(body: &str) -> String {
     }
     let is_quote = |line: &str| line.trim_start().starts_with('>') || line.contains("<a href") || line.contains("<li>");
     body.split_inclusive('\n').filter(|line| !is_quote(line)).collect()
-}
-
-fn without_tag(title: &str) -> &str {
-    title.strip_prefix('[').and_then(|rest| rest.split_once("] ")).map_or(title, |(_, rest)| rest.trim_start())
-}
-
-fn without_groups(title: &str) -> &str {
-    groups(title).last().map_or(title, |(rest, _)| rest)
-}
-
-/// The groups in parentheses at the end of a title, last first: the text before each group, and its number.
-///
-/// `Log in (#7) (#9)` gives `Log in (#7)` with #9, and then `Log in` with #7. The group `(cherry-pick #7 for 1.2)` has no number.
-fn groups(title: &str) -> impl Iterator<Item = (&str, Option<Target>)> {
-    successors(split_group(title), |(rest, _)| split_group(rest)).take(GROUPS_MAX)
-}
-
-fn split_group(title: &str) -> Option<(&str, Option<Target>)> {
-    let (rest, inside) = title.strip_suffix(')')?.rsplit_once('(')?;
-    let number = forms().find_map(|form| match form {
-        Form::Group(start, sign) => match digits(strip(inside, start)?)? {
-            (value, "") => Some(Some(number(value, sign))),
-            _ => None,
-        },
-        Form::BackportWord(word) => strip(inside, word).map(|_| None),
-        _ => None,
-    })?;
-    Some((rest.trim_end(), number))
 }
 
 fn begins_line(before: &str) -> bool {
@@ -326,6 +281,22 @@ impl Reader<'_> {
         self.add(Link::Backports, trailers.into_iter().map(|(_, target)| target));
     }
 
+    /// Reads the lines `Closes #7`, last first: a maintainer adds the pull request below the lines of its author.
+    fn closes(&mut self, body: &str) {
+        if self.clues.iter().any(|clue| clue.link == Link::Merges) {
+            return;
+        }
+        for form in forms() {
+            let Form::Closing(start) = form else { continue };
+            let named = lines_after(body, start).take(CLUES_MAX).filter_map(|(_, rest)| {
+                let (target, _) = self.references.marked(rest.trim_start_matches([':', ' ']))?;
+                sign_of(target).map(|_| target)
+            });
+            let named: Vec<_> = named.collect();
+            self.add(Link::Closes, named.into_iter().rev());
+        }
+    }
+
     /// The original of a backport is named by its number, and the original of a copy by its id.
     fn add_origins(&mut self, targets: Vec<Target>) {
         for target in targets {
@@ -490,6 +461,7 @@ fn is_same(written: Target, known: Target) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use super::super::title::{authorship_key, plain_title};
     use super::*;
 
     #[test]

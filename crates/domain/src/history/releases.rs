@@ -8,7 +8,7 @@ use super::graph::Vertex;
 use super::refs::matches_pattern;
 use super::version::{Version, has_version};
 
-/// The most releases that are shown as having a change.
+/// The most releases of one prefix that are shown as having a change.
 const SHOWN_MAX: usize = 5;
 
 /// A tag that has a change, or a later tag of its line that reverts it.
@@ -63,7 +63,8 @@ impl Releases {
         self.names.get(&commit).map(|(index, place)| self.series[*index][*place].name.as_str())
     }
 
-    /// Of each prefix, the lowest version that has the change itself, and then the first version of each line that has a copy.
+    /// Of each prefix, the lowest version that has the change itself, and then the first version of each line that got it later: as a
+    /// copy, or by a merge from an older line.
     ///
     /// A change in `v2.1.0` with a backport in `v2.0.3` shows these two tags, and neither `v2.2.0` nor `v2.0.4`. A tag that reverts the
     /// change directly follows the release of its line, which clients rely on. Pre-releases count only while no release has the change.
@@ -71,8 +72,8 @@ impl Releases {
         let has_it = |tag: &&Tag| containment.at(tag.commit).presence == Presence::Present;
         let is_released = self.series.iter().flatten().filter(has_it).any(|tag| tag.version.is_final);
         let mut shown = Vec::new();
-        let mut commits = BTreeSet::new();
         for tags in &self.series {
+            let mut commits = BTreeSet::new();
             let counted = || tags.iter().filter(|tag| tag.version.is_final == is_released);
             let (mut own, mut copies): (Vec<_>, Vec<_>) =
                 counted().filter(has_it).partition(|tag| containment.at(tag.commit).has_original);
@@ -91,7 +92,12 @@ impl Releases {
             // A later line may keep what the first line has reverted: `v2.2.0` is shown too if `v2.1.1` reverts the change.
             let lasting =
                 own.iter().skip(1).find(|tag| reverting(tag).is_none()).filter(|_| reverting(own[0]).is_some());
-            for first in own.first().into_iter().chain(lasting).chain(copies).copied() {
+            // A fix of `v1.0.1` that is merged forward is new in `v2.0.1`, and was always in `v2.1.0`.
+            let is_patch = |first: &&&Tag| {
+                counted().any(|tag| tag.version.line() == first.version.line() && tag.version < first.version)
+            };
+            let merged_forward = own.iter().skip(1).filter(is_patch);
+            for first in own.first().into_iter().chain(lasting).chain(merged_forward).chain(copies).copied() {
                 if commits.len() == SHOWN_MAX || !commits.insert(first.commit) {
                     continue;
                 }

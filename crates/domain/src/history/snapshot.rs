@@ -3,18 +3,29 @@
 use std::collections::BTreeMap;
 use std::iter::successors;
 
-use super::clue::Number;
+use super::clue::{Link, Number};
 use super::commits::Commits;
-use super::containment::{ChangeCommits, Containment};
+use super::containment::{ChangeCommits, Containment, Doubt};
 use super::graph::{Graph, Vertex};
-use super::links::{Links, in_a_row};
+use super::links::{Effect, Links, in_a_row};
 use super::message::plain_summary;
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
 use super::refs::Refs;
 use super::releases::{Release, Releases};
-use crate::ledger::validation::CommitId;
+use super::title::{authorship_key, plain_title};
+use crate::ledger::validation::{CommitId, Label};
 use crate::timestamp::UnixNanos;
+
+/// How many commits of a branch are searched for a rebased copy. A poll reads the merges of 30 days.
+const REBASED_WITHIN: usize = 10_000;
+
+/// What a forge or a client has reported of a merged pull request.
+#[derive(Debug, Clone)]
+pub struct ReportedMerge {
+    pub commit: CommitId,
+    pub title: Option<Label>,
+}
 
 /// It never changes. A [`Vertex`] has a meaning only in the history that it came from.
 #[derive(Default)]
@@ -93,6 +104,10 @@ impl History {
         self.tags.get(name).map(|commit| self.id(*commit))
     }
 
+    pub fn is_tagged(&self, commit: Vertex) -> bool {
+        self.tags.values().any(|tagged| *tagged == commit)
+    }
+
     /// The commit of the annotated tag whose id begins with these digits.
     pub fn annotated(&self, digits: &str) -> Option<CommitId> {
         let (id, commit) = self.annotated.range(digits.to_owned()..).next()?;
@@ -155,12 +170,45 @@ impl History {
         self.numbers.merge_of(&self.graph, number)
     }
 
+    /// The commit that has merged a pull request. A report beats a number in a message, which may come from the upstream of a fork.
+    ///
+    /// Git may lack the reported commit, as after a rebase of its branch. Then a message counts, unless the report has another title.
+    pub fn merge_with_report(&self, number: Number, reported: Option<&ReportedMerge>) -> Option<Vertex> {
+        let Some(ReportedMerge { commit, title }) = reported else { return self.merge_of(number) };
+        let has_title = |merge: &Vertex| title.as_ref().is_none_or(|title| title.as_str() == self.summary(*merge));
+        self.graph.vertex_of(commit).or_else(|| self.merge_of(number).filter(has_title))
+    }
+
+    /// Whether a reported merge is the merge that a commit belongs to. For a pull request that a bot has merged, the forge reports its
+    /// head, which is inside the bot's merge. Each commit of a rebase may have the number, and the forge reports the last commit.
+    pub fn is_same_merge(&self, reported: Vertex, commit: Vertex) -> bool {
+        self.graph.merged_by(reported) == Some(commit)
+            || in_a_row(&self.graph, &self.numbers, reported).contains(&commit)
+    }
+
+    /// Whether only a line `Closes #7` names a number, which may be an issue then.
+    pub fn is_only_closed(&self, number: Number) -> bool {
+        self.numbers.is_only_closed(number)
+    }
+
+    /// The copy that a rebase has made of a commit, on the first-parent line from `head`. `authorship` is as in
+    /// [`NewCommit`](super::NewCommit). Without it, the title must be unique.
+    pub fn rebased_copy(&self, head: Vertex, title: &str, authorship: Option<&str>) -> Option<Vertex> {
+        let key = authorship.map(|authorship| authorship_key(authorship, title));
+        let mut copies = self.graph.line(head).take(REBASED_WITHIN).filter(|commit| match key {
+            Some(key) => self.graph.record(*commit).authorship == Some(key),
+            None => plain_title(self.title(*commit)) == plain_title(title),
+        });
+        copies.next().filter(|_| copies.next().is_none())
+    }
+
     /// The pull request that this very commit has merged.
     pub fn merged_with(&self, commit: Vertex) -> Option<Number> {
         let is_its_merge = |number: &Number| {
             self.merge_of(*number).is_some_and(|merge| in_a_row(&self.graph, &self.numbers, merge).contains(&commit))
         };
-        self.numbers.claimed_by(&self.graph, commit).find(is_its_merge)
+        let closed = self.numbers.named_by(&self.graph, commit, Link::Closes);
+        self.numbers.claimed_by(&self.graph, commit).chain(closed).find(is_its_merge)
     }
 
     /// A commit, the merge that has brought it in, the merge that has brought that in, and so on.
@@ -181,9 +229,28 @@ impl History {
         Containment::new(&self.graph, &self.links, &self.commits_of(commit, None))
     }
 
-    /// `merge` is what a forge has reported, or else [`History::merge_of`].
-    pub fn follow_pull_request(&self, number: Number, merge: Vertex) -> Containment {
-        Containment::new(&self.graph, &self.links, &self.commits_of(merge, Some(number)))
+    /// Follows a pull request by its reported merge. `carriers` are the commits that have squashed its base branch into another branch.
+    pub fn follow_pull_request(&self, number: Number, merge: Vertex, carriers: &[Vertex]) -> Containment {
+        let mut commits = self.commits_of(merge, Some(number));
+        commits.named.extend(carriers.iter().map(|carrier| (*carrier, Effect::Copies)));
+        Containment::new(&self.graph, &self.links, &commits)
+    }
+
+    /// Follows a pull request that only messages name. That has a doubt if the number may mean another change.
+    pub fn follow_number(&self, number: Number) -> Option<Containment> {
+        let Self { graph, numbers, links, .. } = self;
+        let merge = self.merge_of(number)?;
+        let row = in_a_row(graph, numbers, merge);
+        let is_unrelated = |rival: &Vertex| {
+            !row.contains(rival)
+                && !graph.is_revert(*rival)
+                && plain_title(self.summary(*rival)) != plain_title(self.summary(merge))
+                && links.originals.of(*rival).next().is_none()
+                && self.with_merges(*rival).all(|outer| outer != merge)
+        };
+        let rival = numbers.rivals(graph, number, merge).find(is_unrelated).map(Doubt::SharesNumber);
+        let reused = || numbers.may_be_reused(graph, number, merge).then_some(Doubt::NumberOfFormerProject);
+        Some(self.follow_pull_request(number, merge, &[]).with_doubt(rival.or_else(reused)))
     }
 
     /// The commits of a change: of a single commit, or with a number of the whole pull request that the commit has merged.

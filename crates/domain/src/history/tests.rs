@@ -3,6 +3,7 @@
 mod changes;
 mod comparison;
 mod model;
+mod numbers;
 mod releases;
 
 use super::{ChangeStatus, Commits, Containment, History, NewCommit, Number, Presence, Refs, Sign, TagTarget, Vertex};
@@ -38,7 +39,7 @@ fn vertex(history: &History, commit: usize) -> Vertex {
 }
 
 fn follow(history: &History, pull_request: u32) -> Containment {
-    history.follow_pull_request(number(pull_request), history.merge_of(number(pull_request)).unwrap())
+    history.follow_number(number(pull_request)).unwrap()
 }
 
 fn status(history: &History, containment: &Containment, commit: usize) -> ChangeStatus {

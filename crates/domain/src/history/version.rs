@@ -3,6 +3,9 @@
 /// A suffix that begins with one of these words marks no pre-release, as in `4.1.9.Final`.
 const FINAL_WORDS: [&str; 8] = ["final", "release", "ga", "post", "patch", "lts", "ee", "ce"];
 
+/// As the last word before the numbers, these mark a pre-release: `rc-8_22_0-1`, `shop-beta-1.2`.
+const PRE_RELEASE_WORDS: [&str; 7] = ["alpha", "beta", "rc", "pre", "preview", "nightly", "snapshot"];
+
 /// Versions of one prefix are ordered from old to new.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version {
@@ -20,6 +23,11 @@ pub(super) struct Version {
 /// Whether a name has two numbers or more in a row, as `v1.2` and `REL_16_1` do.
 pub fn has_version(name: &str) -> bool {
     start_of_version(name).is_some()
+}
+
+/// Whether a branch is named like those that teams release from: `1.2.x`, `release-2`, `develop`.
+pub fn is_release_branch(name: &str) -> bool {
+    has_version(name) || ["release", "stable", "maint", "develop", "lts"].iter().any(|word| name.contains(word))
 }
 
 impl Version {
@@ -44,6 +52,8 @@ impl Version {
         let is_final = suffix.first().is_none_or(|(word, _)| word.is_empty() || FINAL_WORDS.contains(&word.as_str()));
         let bare = prefix.strip_suffix("v.").or_else(|| prefix.strip_suffix(['v', 'V']));
         let prefix = bare.filter(|bare| !bare.ends_with(char::is_alphabetic)).unwrap_or(prefix);
+        let last_word = prefix.trim_end_matches(['-', '_']).rsplit(['-', '_', '/']).next().unwrap_or_default();
+        let is_final = is_final && !PRE_RELEASE_WORDS.iter().any(|word| word.eq_ignore_ascii_case(last_word));
         Self { prefix: prefix.to_owned(), numbers, is_final, suffix, precision }
     }
 
@@ -111,6 +121,10 @@ mod tests {
         let is_final = |name| Version::of(name).is_final;
         assert_eq!(["v1.0.0+abc", "4.1.9.Final", "1.2.3-1", "1.2.post1"].map(is_final), [true; 4]);
         assert_eq!(["v1.0.0-rc.1", "0.0.2a", "v0.15.2-pre.2", "v2.0.0-rc0002"].map(is_final), [false; 4]);
+        assert_eq!(
+            ["rc-8_22_0-1", "shop-beta-v1.2", "rc-table@1.2.0", "beta/v1.2"].map(is_final),
+            [false, false, true, true]
+        );
         assert_eq!(["v1", "latest", "build-7"].map(has_version), [false; 3]);
     }
 }

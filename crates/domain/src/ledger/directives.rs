@@ -17,7 +17,7 @@ use super::validation::CommitId;
 pub use command::{Command, Content, GOAL_BYTES_MAX, Invalid, Patch, Rule, WriteDraft};
 pub use directive::{BranchName, Directive, DirectiveId, Revision, Title};
 pub use pull_request::{
-    MergeCommit, News, NotAState, PULL_REQUEST_REVISIONS_MAX, PullRequest, PullRequestState, Report,
+    MergeCommit, MergeDescription, News, NotAState, PULL_REQUEST_REVISIONS_MAX, PullRequest, PullRequestState, Report,
     UNNAMED_PULL_REQUESTS_MAX,
 };
 pub use pull_request_url::{NotAPullRequest, PullRequestUrl};
@@ -55,4 +55,6 @@ pub enum Event {
     },
     /// The commit that has merged a pull request was reported.
     MergeReported { url: PullRequestUrl, commit: CommitId },
+    /// The title or the branches of a merged pull request were reported.
+    MergeDescribed(MergeDescription),
 }

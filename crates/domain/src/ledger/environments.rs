@@ -9,6 +9,7 @@ mod command;
 mod environment;
 mod fold;
 mod judge;
+mod objections;
 mod retained_packages;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ pub use command::{Command, Target};
 pub use environment::{DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, Place, TieBreak};
 pub(super) use fold::fold;
 pub(super) use judge::judge;
+pub use objections::{Objection, Objections};
 pub use timeline::{Deletion, Effect, Timeline};
 pub use timing::{ReportId, Source, Timing, TooFarAhead, counts_from};
 
@@ -32,6 +34,8 @@ pub enum Event {
     Reported(Effect, Box<Reported>),
     /// It is gone. Its history stays. With a time, no report from before it brings the environment back.
     Deleted(EnvironmentName, Option<UnixNanos>),
+    /// A forge has a new objection. These are all objections from now on.
+    Objected(Box<Objections>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +52,7 @@ impl Event {
         match self {
             Self::Deployed(environment) => Some(environment),
             Self::Reported(Effect::Replaced, reported) => reported.environment.as_ref(),
-            Self::Reported(..) | Self::Deleted(..) => None,
+            Self::Reported(..) | Self::Deleted(..) | Self::Objected(_) => None,
         }
     }
 
@@ -57,7 +61,7 @@ impl Event {
         match self {
             Self::Deployed(environment) => Some(&environment.current),
             Self::Reported(_, reported) => Some(&reported.deployment),
-            Self::Deleted(..) => None,
+            Self::Deleted(..) | Self::Objected(_) => None,
         }
     }
 }

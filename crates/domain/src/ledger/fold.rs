@@ -14,7 +14,7 @@ use crate::digester::Digester;
 
 /// Counts up when there is another type of event, or when events lead to another state than before. Nodes of one version compare their
 /// states.
-pub const FOLD_VERSION: u64 = 7;
+pub const FOLD_VERSION: u64 = 8;
 
 /// How long the answer to a command is kept for retries, at least: seven days after its event.
 pub const REMEMBERED_FOR_NANOS: u64 = 7 * 24 * 3_600 * 1_000_000_000;

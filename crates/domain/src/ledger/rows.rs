@@ -6,16 +6,17 @@ use std::sync::Arc;
 use super::announcements::{Baseline, Consumer, Cursor};
 use super::command::CommandId;
 use super::directives::{
-    Directive, DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId, Revision,
+    Directive, DirectiveId, MergeCommit, MergeDescription, PullRequest, PullRequestUrl, Repository, RepositoryId,
+    Revision,
 };
-use super::environments::{Deployment, Environment, EnvironmentName, ReportId, Timeline};
+use super::environments::{Deployment, Environment, EnvironmentName, Objections, ReportId, Timeline};
 use super::event::Origin;
 use super::numbers::{Epochs, RevisionNumber, Sequence};
 use super::packages::{
     Blob, ComparedPath, DeletedPackage, Facet, File, Package, PackageId, RelativePath, Sha256, Upload, UploadId,
 };
 use super::text::Digest;
-use super::validation::{CommitId, QueueKey, QueueName, QueueRow};
+use super::validation::{CommitId, Label, QueueKey, QueueName, QueueRow};
 use crate::timestamp::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,6 +72,10 @@ pub enum Key {
     Timeline(EnvironmentName),
     AnnouncementCursor(Consumer),
     Baseline(Consumer, EnvironmentName),
+    MergeDescription(PullRequestUrl),
+    /// The index of those by the branch that the pull request came from.
+    MergedFrom(Label, PullRequestUrl),
+    Objections(EnvironmentName),
 }
 
 /// A row of the state: a value, and the names in it that make its key.
@@ -108,6 +113,9 @@ pub enum Row {
     Timeline(Timeline),
     AnnouncementCursor(Cursor),
     Baseline(Consumer, Baseline),
+    MergeDescription(MergeDescription),
+    MergedFrom(Label, PullRequestUrl),
+    Objections(Objections),
 }
 
 /// The stored answer for a retry of a command.
@@ -211,6 +219,9 @@ impl Row {
             Self::Epochs(_) => Key::Epochs,
             Self::AnnouncementCursor(cursor) => Key::AnnouncementCursor(cursor.consumer.clone()),
             Self::Baseline(consumer, baseline) => Key::Baseline(consumer.clone(), baseline.environment.clone()),
+            Self::MergeDescription(description) => Key::MergeDescription(description.url.clone()),
+            Self::MergedFrom(branch, url) => Key::MergedFrom(branch.clone(), url.clone()),
+            Self::Objections(objections) => Key::Objections(objections.name.clone()),
         }
     }
 }
@@ -276,6 +287,8 @@ readers! {
     revision(Key::Revision(id.clone(), number), id: &DirectiveId, number: RevisionNumber) -> Revision(revision: Revision);
     pull_request(Key::PullRequest(url.clone()), url: &PullRequestUrl) -> PullRequest(pull_request: PullRequest);
     merge(Key::Merge(url.clone()), url: &PullRequestUrl) -> Merge(merge: MergeCommit);
+    merge_description(Key::MergeDescription(url.clone()), url: &PullRequestUrl) -> MergeDescription(description: MergeDescription);
+    objections(Key::Objections(name.clone()), name: &EnvironmentName) -> Objections(objections: Objections);
     environment(Key::Environment(name.clone()), name: &EnvironmentName) -> Environment(environment: Environment);
     timeline(Key::Timeline(name.clone()), name: &EnvironmentName) -> Timeline(timeline: Timeline);
     deployment_report(Key::DeploymentReport(name.clone(), id), name: &EnvironmentName, id: ReportId) -> DeploymentReport(by: Sequence);

@@ -79,11 +79,7 @@ impl State {
                     Some(Row::Package(package)) => assert_eq!(package.due_at(), Some(*due), "{package:?}"),
                     _ => panic!("something is due for {package}, which is not there"),
                 },
-                Row::Stored(stored) => {
-                    let blobs =
-                        self.rows.values().filter_map(|row| if let Row::Blob(used) = row { Some(used) } else { None });
-                    assert_eq!(stored.bytes, blobs.map(|used| used.blob.size).sum::<u64>());
-                }
+                Row::Stored(stored) => assert_eq!(stored.bytes, self.bytes_of_blobs()),
                 Row::Upload(upload) => self.check_upload(upload),
                 Row::Part(upload, ..) => assert!(self.rows.contains_key(&Key::Upload(*upload)), "a part of nothing"),
                 Row::UploadDue(due, upload) => match self.rows.get(&Key::Upload(*upload)) {
@@ -103,12 +99,15 @@ impl State {
                 Row::Validation(name, row) => validation::check(&QueueState { tenant: self, name }, row),
                 Row::Merge(merge) => self.check_has(&Row::MergedBy(merge.commit.clone(), merge.url.clone())),
                 Row::MergedBy(commit, url) => self.check_merged_by(commit, url),
+                Row::MergedFrom(branch, url) => self.check_merged_from(branch, url),
                 Row::Environment(one) => self.check_has(&Row::Deployment(one.name.clone(), one.current.clone())),
                 Row::Epochs(epochs) => assert!(epochs.0.is_sorted_by_key(|epoch| epoch.floor), "{epochs:?} go back"),
                 Row::Timeline(timeline) => self.check_timeline(timeline),
                 Row::DeploymentReport(..)
                 | Row::AnnouncementCursor(_)
                 | Row::Baseline(..)
+                | Row::MergeDescription(_)
+                | Row::Objections(_)
                 | Row::StreamHead(_)
                 | Row::Revision(_)
                 | Row::PullRequest(_)
@@ -119,6 +118,15 @@ impl State {
 
     fn check_has(&self, row: &Row) {
         assert_eq!(self.rows.get(&row.key()), Some(row));
+    }
+
+    fn bytes_of_blobs(&self) -> u64 {
+        self.rows.values().map(|row| if let Row::Blob(used) = row { used.blob.size } else { 0 }).sum()
+    }
+
+    fn check_merged_from(&self, branch: &validation::Label, url: &PullRequestUrl) {
+        let Ok(description) = rows::merge_description(self, url);
+        assert_eq!(description.and_then(|known| known.head).as_ref(), Some(branch), "{url}");
     }
 
     fn check_merged_by(&self, commit: &validation::CommitId, url: &PullRequestUrl) {

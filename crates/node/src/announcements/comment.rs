@@ -4,18 +4,37 @@
 //! untrue, such as the version that runs.
 
 use plimsoll_domain::history::{Containment, History, Presence};
-use plimsoll_domain::ledger::environments::EnvironmentName;
+use plimsoll_domain::ledger::environments::{EnvironmentName, Objections};
 use plimsoll_domain::whereabouts::markdown_text;
 
-use crate::whereabouts::explanation::doubt;
+use crate::whereabouts::explanation::{doubt, objection};
 use crate::whereabouts::sides::DeployedCommit;
 
-/// An environment with its latest deployments, newest first.
-pub(super) type Listed = (EnvironmentName, Vec<DeployedCommit>);
+/// An environment that a comment lists.
+pub(super) struct Listed {
+    pub(super) name: EnvironmentName,
+    /// Its latest deployments, newest first.
+    pub(super) deployments: Vec<DeployedCommit>,
+    pub(super) objections: Option<Objections>,
+}
+
+/// Whether the change runs in one of the environments beyond doubt. Only then is its author notified by a new comment.
+pub(super) fn is_certain(history: &History, reach: &Containment, environments: &[Listed]) -> bool {
+    environments.iter().any(|listed| {
+        listed.deployments.first().is_some_and(|running| reach.at(running.commit).presence == Presence::Present)
+            && doubt_in(history, reach, listed).is_none()
+    })
+}
+
+/// What git or the forge says against the state of the change in an environment.
+fn doubt_in(history: &History, reach: &Containment, listed: &Listed) -> Option<String> {
+    let running = listed.deployments.first()?.commit;
+    doubt(history, reach.at(running)).or_else(|| objection(history, listed.objections.as_ref()?, reach, running))
+}
 
 pub(super) fn text(history: &History, reach: &Containment, environments: &[Listed]) -> String {
-    let line = |(name, deployments): &Listed| {
-        Some(format!("- {}: {}", markdown_text(name.as_str()), state(history, reach, deployments)?))
+    let line = |listed: &Listed| {
+        Some(format!("- {}: {}", markdown_text(listed.name.as_str()), state(history, reach, listed)?))
     };
     let lines: Vec<String> = environments.iter().filter_map(line).collect();
     format!(
@@ -24,9 +43,9 @@ pub(super) fn text(history: &History, reach: &Containment, environments: &[Liste
     )
 }
 
-fn state(history: &History, reach: &Containment, deployments: &[DeployedCommit]) -> Option<String> {
+fn state(history: &History, reach: &Containment, listed: &Listed) -> Option<String> {
     let has_change = |deployment: &DeployedCommit| reach.at(deployment.commit).presence == Presence::Present;
-    let mut periods = deployments.chunk_by(|newer, older| has_change(newer) == has_change(older));
+    let mut periods = listed.deployments.chunk_by(|newer, older| has_change(newer) == has_change(older));
     let turn = periods.next()?.last()?;
     let finding = reach.at(turn.commit);
     let time = periods.next().map(|_| format!("{:.16}", turn.at.to_text()).replace('T', " at ") + " UTC");
@@ -37,7 +56,7 @@ fn state(history: &History, reach: &Containment, deployments: &[DeployedCommit])
         (Presence::Absent, Some(time)) => format!("**no longer running**, rolled back on {time}"),
         (Presence::Reverted | Presence::Absent, None) => "not running".to_owned(),
     };
-    Some(match doubt(history, reach.at(deployments[0].commit)) {
+    Some(match doubt_in(history, reach, listed) {
         Some(doubt) => format!("{state} ({})", markdown_text(&doubt)),
         None => state,
     })

@@ -141,7 +141,13 @@ impl Commenter {
         for index in (0..pending.len()).rev() {
             let Pending { change, number, if_missing } = pending[index];
             let reach = change.follow(history);
-            match self.forge.put(&author, number, &comment::text(history, &reach, &environments), if_missing).await {
+            let if_missing =
+                if comment::is_certain(history, &reach, &environments) { if_missing } else { IfMissing::Skip };
+            let text = comment::text(history, &reach, &environments);
+            let is_its_merge = |commit: &CommitId| {
+                history.find(commit.as_str()).is_some_and(|reported| history.is_same_merge(reported, change.commit))
+            };
+            match self.forge.put(&author, number, is_its_merge, &text, if_missing).await {
                 Ok(()) => _ = pending.remove(index),
                 Err(error) if error.affects_all_requests() => return Err(error.into()),
                 Err(error) => outcome = Err(PassError::PullRequest(number, error)),
@@ -172,12 +178,13 @@ async fn listed(context: &Context, comparer: &Comparer, names: &[EnvironmentName
     let prefix = EnvironmentPrefix(comparer.repository.name.as_ref());
     let mut listed = Vec::new();
     for name in names {
-        let mut deployments = Vec::new();
+        let (mut deployments, mut objections) = (Vec::new(), None);
         for environment in all.iter().filter(|environment| prefix.matches_in_any_case(name, &environment.name)) {
             deployments.extend(sides.deployed_commits(environment).collect::<Result<Vec<_>, _>>()?);
+            objections = objections.or(environments.objections(&environment.name)?);
         }
         deployments.sort_by_key(|deployment| Reverse(deployment.at));
-        listed.push((name.clone(), deployments));
+        listed.push(Listed { name: name.clone(), deployments, objections });
     }
     Ok(listed)
 }

@@ -75,7 +75,7 @@ async fn changes(
     for difference in &differences {
         let list = if difference.direction == Direction::Arrives { &mut arrives } else { &mut leaves };
         if list.len() < CHANGES_MAX {
-            list.push(comparer.describe(*difference).await?);
+            list.push(comparer.describe(context.ledger.ledger(), *difference).await?);
         }
     }
     let complete = arrives.len() + leaves.len() == differences.len();

@@ -203,7 +203,9 @@ impl Deploying<'_> {
                 (reported.deployment, reported.environment, effect != Effect::Late)
             }
             // The quorum has come back this moment, and has not recorded the report as a new one. A retry gets its answer.
-            Some(Event::Deleted(..)) | None => return Err(self.writing.api_error(SubmitError::OutcomeUnknown)),
+            Some(Event::Deleted(..) | Event::Objected(_)) | None => {
+                return Err(self.writing.api_error(SubmitError::OutcomeUnknown));
+            }
         };
         let is_kept = submitted == Submitted::Kept;
         let deadline = if is_kept { Instant::now() } else { Instant::now() + WAIT_MAX };

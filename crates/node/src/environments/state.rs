@@ -30,6 +30,15 @@ impl AllEnvironments {
     /// Starts to poll the URLs that show a version, if there are a ledger and a way to other servers.
     pub(crate) fn start(self, app: &App, supervisor: &mut Supervisor, dialer: Option<&Dialer>) -> Arc<Self> {
         for settings in self.configured.iter() {
+            if let Some(name) =
+                settings.repository.as_ref().filter(|name| self.repositories.named(&settings.tenant, name).is_none())
+                && !app.runs_only_projections
+            {
+                tracing::warn!(
+                    tenant = %settings.tenant, environment = %settings.name, repository = %name,
+                    "the repository of an environment is not followed: add it to [[repositories]], or correct its name"
+                );
+            }
             let (Some(url), Some(ledger), Some(dialer)) = (&settings.version_url, &app.ledger, dialer) else {
                 continue;
             };

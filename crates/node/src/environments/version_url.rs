@@ -36,6 +36,10 @@ const ROLLOUT_TIME: Duration = Duration::from_secs(5 * 60);
 /// Enough for a home page that has the commit in a comment.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
+/// The names that services give to their own version, without separators.
+const VERSION_FIELDS: [&str; 8] =
+    ["version", "tag", "release", "appversion", "buildversion", "gitversion", "gittag", "describe"];
+
 pub(crate) struct VersionPoller {
     pub(crate) settings: EnvironmentSettings,
     pub(crate) url: Url,
@@ -179,12 +183,47 @@ fn field_of(body: &str, path: &str) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
-/// The tags that a text may name. Among other words only versions count, and none in HTML, which also has those of its libraries.
+/// The tags that a text may name. Most answers have other numbers too, such as `"api_version": "1.0"`, and an old tag `v1.0` may match. So
+/// only the service's own version is read: its field in JSON, the first version in other text, and none in HTML.
 fn tags_in(text: &str) -> BTreeSet<String> {
     let text = text.trim_start_matches('\u{feff}').trim();
-    let words = text.split(|letter: char| !letter.is_alphanumeric() && !"._-+/@".contains(letter));
-    let is_tag = |word: &&str| *word == text || (has_version(word) && !text.starts_with('<'));
-    words.map(|word| word.trim_end_matches('.')).filter(is_tag).flat_map(tags_for).collect()
+    let texts = match serde_json::from_str(text) {
+        Ok(json @ (Value::Object(_) | Value::Array(_))) => own_versions(&json),
+        _ if text.starts_with('<') => Vec::new(),
+        _ => vec![text.to_owned()],
+    };
+    let first_version = |text: &String| {
+        let mut words = text.split(|letter: char| !letter.is_alphanumeric() && !"._-+/@".contains(letter));
+        words.find(|word| word == text || has_version(word)).map(|word| word.trim_end_matches('.').to_owned())
+    };
+    texts.iter().filter_map(first_version).flat_map(|word| tags_for(&word).collect::<Vec<_>>()).collect()
+}
+
+/// The texts of the outermost fields that are named like a version: `build.version` does not count beside `version`. If there are none,
+/// the only text with a version, unless its name tells that it belongs to something else: `"app": "v1.4.2"`.
+fn own_versions(json: &Value) -> Vec<String> {
+    let mut levels = Vec::new();
+    let mut fields = vec![(String::new(), json)];
+    while !fields.is_empty() {
+        let inner = fields.iter().flat_map(|(_, value)| {
+            let named = value.as_object().into_iter().flatten();
+            let named = named.map(|(name, value)| (name.to_ascii_lowercase().replace(['_', '-', '.'], ""), value));
+            named.chain(value.as_array().into_iter().flatten().map(|item| (String::new(), item)))
+        });
+        let inner = inner.collect();
+        levels.push(std::mem::replace(&mut fields, inner));
+    }
+    let outermost = |is_meant: fn(&str, &str) -> bool| {
+        levels.iter().find_map(|level| {
+            let texts = level.iter().filter_map(|(name, value)| value.as_str().filter(|text| is_meant(name, text)));
+            Some(texts.map(str::to_owned).collect::<Vec<_>>()).filter(|texts| !texts.is_empty())
+        })
+    };
+    let only_other = || {
+        outermost(|name, text| has_version(text) && !name.contains("version") && !name.contains("api"))
+            .filter(|texts| texts.len() == 1)
+    };
+    outermost(|name, _| VERSION_FIELDS.contains(&name)).or_else(only_other).unwrap_or_default()
 }
 
 /// The one commit that a text names.
@@ -227,6 +266,22 @@ mod tests {
             |(at, version): (u64, char)| streak.add(&Subject::parse(version.to_string()).unwrap(), UnixNanos::new(at));
         let counted: Vec<u64> = (0..).zip("AABABBABBBB".chars()).filter_map(&mut add).map(UnixNanos::get).collect();
         assert_eq!(counted, [7, 8]);
+    }
+
+    #[test]
+    fn only_the_own_version_of_a_service_is_taken_for_a_tag() {
+        for (answer, tag) in [
+            (r#"{"version": "v1.4.3-SNAPSHOT", "api_version": "1.0"}"#, Some("v1.4.3-SNAPSHOT")),
+            (r#"{"uptime": 1.0, "Version": "v1.5.0", "db": {"version": "1.0"}}"#, Some("v1.5.0")),
+            (r#"{"build": {"version": "shop v1.5.0"}, "go": "1.22"}"#, Some("v1.5.0")),
+            (r#"{"app": "v1.5.0", "status": "up"}"#, Some("v1.5.0")),
+            (r#"{"status": "up", "api_version": "1.0", "load": 1.0}"#, None),
+            ("shop v1.5.0, API 1.0.\n", Some("v1.5.0")),
+            ("deploy-7", Some("deploy-7")),
+            ("<script src=\"jquery-1.0.js\">", None),
+        ] {
+            assert_eq!(Vec::from_iter(tags_in(answer)), Vec::from_iter(tag), "{answer}");
+        }
     }
 
     #[test]

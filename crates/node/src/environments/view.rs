@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Event, Place, Timeline};
+use plimsoll_domain::ledger::environments::{
+    Deployment, Environment, EnvironmentName, Event, Objections, Place, Timeline,
+};
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::ledger::{
     Command, CommandBody, CommandId, Decision, Draft, Epochs, EventBody, Key, Row, RowChange, Sequence, decide, epochs,
+    rows,
 };
 use plimsoll_domain::whereabouts::CommitRef;
 use plimsoll_store::ledger::{Ledger, LedgerError, merge_histories};
@@ -93,6 +96,16 @@ impl<'a> Environments<'a> {
             Some(Some(Row::Timeline(pending))) => Ok(pending.clone()),
             _ => Timeline::of(&self.ledger.tenant(self.tenant), name),
         }
+    }
+
+    /// The objections of its forge to what runs in an environment; `None` if there are none.
+    pub(crate) fn objections(&self, name: &EnvironmentName) -> Result<Option<Objections>, LedgerError> {
+        let stored = match self.pending_rows.get(&Key::Objections(name.clone())) {
+            Some(Some(Row::Objections(pending))) => Some(pending.clone()),
+            _ => rows::objections(&self.ledger.tenant(self.tenant), name)?,
+        };
+        let Some(stored) = stored else { return Ok(None) };
+        Ok(Some(stored.in_force(&self.timeline(name)?)).filter(|all| all.withdrawn.is_some() || all.unclear.is_some()))
     }
 
     /// Up to `limit` environments after a name, by name, without the hidden ones.

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::address::ApiAddress;
 use super::forge::Forge;
 use super::rate_limit::RateLimit;
-use super::response_class::Allowance;
 use crate::http::remote_server::Connection;
 use crate::http::secret::Secret;
 
@@ -47,8 +46,6 @@ pub(super) struct Session {
 pub(super) struct Line {
     pub(super) connection: Option<Connection>,
     pub(super) limit: RateLimit,
-    /// The rest of the rate limit, as GitHub last reported it.
-    pub(super) allowance: Option<Allowance>,
 }
 
 /// The session that each account of a node has used last. Cheap to clone.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header};
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until};
@@ -17,6 +18,7 @@ use tokio::time::{Instant, sleep_until};
 use super::account::{Account, Line, Sessions};
 use super::forge::Forge;
 use super::metrics::{GithubMetrics, Outcome};
+use super::poll_error::PollError;
 use super::response_class::{Allowance, ResponseClass};
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered};
 use crate::http::secret::Secret;
@@ -94,11 +96,21 @@ impl Client {
         Ok(response)
     }
 
-    /// Whether more than half of the token's rate limit is left. The other half is reserved for the lists of changes.
-    pub(crate) async fn has_plenty(&self) -> bool {
-        let Ok(session) = self.sessions.of(&self.account) else { return false };
-        let allowance = session.line.lock().await.allowance;
-        allowance.is_none_or(|Allowance { remaining, limit }| remaining > limit / 2)
+    pub(crate) fn now(&self) -> UnixNanos {
+        (self.clock)()
+    }
+
+    /// Asks GitHub's GraphQL API, for the few things that its REST API does not tell.
+    pub(crate) async fn query(&self, query: &str) -> Result<serde_json::Value, PollError> {
+        let path = format!("{}/graphql", self.account.api.path().trim_end_matches("/v3"));
+        let response = self.ask(&path, Call::Write(&Method::POST, &serde_json::json!({"query": query}))).await?;
+        Ok(serde_json::from_slice(&response.answer.body).unwrap_or_default())
+    }
+
+    /// How long polls have to wait, because no more than half of the token's rate limit is left.
+    pub(crate) async fn reserved_for(&self) -> Option<Duration> {
+        let session = self.sessions.of(&self.account).ok()?;
+        session.line.lock().await.limit.reserved_for()
     }
 
     /// Waits until the token may write its next comment, in whichever repository.
@@ -126,17 +138,18 @@ impl Client {
         if let Some(wait) = line.limit.wait() {
             return Err(SendError::Limited(wait));
         }
-        let answer = self.exchange(&mut line, session.token.as_ref(), &path, call).await.map_err(|error| {
+        let mut answer = self.exchange(&mut line, session.token.as_ref(), &path, call).await.map_err(|error| {
             self.count(if concerns_one_request(&error) { Outcome::Failed } else { Outcome::Unanswered });
             SendError::Unanswered(error)
         })?;
+        if let Some(token) = session.token.as_ref().filter(|_| !answer.status.is_success()) {
+            // A gateway may repeat the header in its error, which goes into the log and the status.
+            answer.body = String::from_utf8_lossy(&answer.body).replace(token.reveal(), "[token]").into();
+        }
         let class = line.limit.observe(&answer, (self.clock)());
         self.count(class.outcome());
-        if let Some(allowance) = Allowance::of(&answer.headers) {
-            line.allowance = Some(allowance);
-            if let Some((metrics, tenant)) = &self.metrics {
-                metrics.has_left(tenant, allowance.remaining);
-            }
+        if let Some((allowance, (metrics, tenant))) = Allowance::of(&answer.headers).zip(self.metrics.as_ref()) {
+            metrics.has_left(tenant, allowance.remaining);
         }
         match class {
             ResponseClass::Limited(limit) => Err(SendError::Limited(limit.wait())),

@@ -16,6 +16,8 @@ pub(crate) struct ForgeOptions {
     pub(crate) path: RepositoryName,
     /// Patterns of the environments that count.
     pub(crate) deployments: Vec<String>,
+    /// The workflows and tasks that deploy, at GitHub. Without any, each record is judged by what has started it.
+    pub(crate) deployed_by: Vec<String>,
     /// The environments that the comment on a pull request lists. Without any, there are no comments.
     pub(crate) comment: Vec<EnvironmentName>,
     /// The interval of the poller; `None` turns it off.

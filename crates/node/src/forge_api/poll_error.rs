@@ -16,8 +16,9 @@ pub(crate) const RETRY: BackOff = BackOff::new(Duration::from_secs(5), Duration:
 
 #[derive(Debug, Error)]
 pub(crate) enum PollError {
-    #[error("it does not exist, or the token may not read it")]
-    Absent,
+    /// A 404, or a 403 with the forge's reason.
+    #[error("it does not exist, or the token may not read it{}", quoted(.0.as_deref()))]
+    Absent(Option<String>),
     /// The resource is gone, or the forge rejects such requests. The text has its reason.
     #[error("{0}")]
     Rejected(String),
@@ -28,6 +29,9 @@ pub(crate) enum PollError {
     /// The token must send no request for this time.
     #[error("the rate limit of the token is used up")]
     Limited(Duration),
+    /// Polls must send no request for this time. Comments and builds go on.
+    #[error("half of the token's rate limit is used, and polling leaves the rest to its owner")]
+    Reserved(Duration),
     /// The forge has an error, or its answer cannot be parsed.
     #[error("{0}")]
     Failed(String),
@@ -38,7 +42,7 @@ pub(crate) enum PollError {
 impl PollError {
     /// Whether other requests with this token would fail too.
     pub(crate) const fn affects_all_requests(&self) -> bool {
-        matches!(self, Self::Refused | Self::TokenFile(_) | Self::Limited(_) | Self::Unanswered(_))
+        matches!(self, Self::Refused | Self::TokenFile(_) | Self::Limited(_) | Self::Reserved(_) | Self::Unanswered(_))
     }
 }
 
@@ -58,13 +62,20 @@ impl Client {
                 "it has moved to {:?}, which is not at the configured API, or cannot be followed",
                 location(answer).unwrap_or_default()
             )),
-            ResponseClass::Absent => PollError::Absent,
+            ResponseClass::Absent if answer.status == StatusCode::FORBIDDEN => {
+                PollError::Absent(Some(error_message(answer)))
+            }
+            ResponseClass::Absent => PollError::Absent(None),
             ResponseClass::Rejected => PollError::Rejected(explained(self.account.forge, answer)),
             ResponseClass::Refused => PollError::Refused,
             ResponseClass::Limited(limit) => PollError::Limited(limit.wait()),
             ResponseClass::Failed => PollError::Failed(format!("the answer has status {}", answer.status)),
         })
     }
+}
+
+fn quoted(reason: Option<&str>) -> String {
+    reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason:?}")).unwrap_or_default()
 }
 
 /// Why the forge rejects a request, in its own words.

@@ -6,7 +6,7 @@ use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
 use tokio::time::Instant;
 
-use super::response_class::{Limit, ResponseClass, limited};
+use super::response_class::{Allowance, Limit, ResponseClass, limited, until_reset};
 use crate::http::remote_server::Answer;
 
 /// The longest pause after a secondary limit, unless the forge asks for a longer one.
@@ -19,6 +19,8 @@ const CALM: Duration = Duration::from_secs(3_600);
 pub(super) struct RateLimit {
     /// When the next request may be sent.
     blocked_until: Option<Instant>,
+    /// Until when the rest of the allowance is left to the token's owner, whose browser and other tools may share it.
+    reserved_until: Option<Instant>,
     /// The back-off from secondary limits, and the end of its latest pause.
     secondary: Option<(BackOff, Instant)>,
 }
@@ -26,12 +28,22 @@ pub(super) struct RateLimit {
 impl RateLimit {
     /// How long the next request has to wait.
     pub(super) fn wait(&self) -> Option<Duration> {
-        self.blocked_until?.checked_duration_since(Instant::now()).filter(|wait| !wait.is_zero())
+        time_until(self.blocked_until?)
+    }
+
+    /// How long the next poll has to wait.
+    pub(super) fn reserved_for(&self) -> Option<Duration> {
+        time_until(self.reserved_until?)
     }
 
     /// Classifies an answer that has arrived at `now`, and begins the pause that it asks for.
     pub(super) fn observe(&mut self, answer: &Answer, now: UnixNanos) -> ResponseClass {
         self.blocked_until = limited(&answer.headers, now).map(|wait| Instant::now() + wait);
+        let is_half_used = Allowance::of(&answer.headers).is_some_and(|left| left.remaining <= left.limit / 2);
+        // GraphQL has an allowance of its own.
+        if answer.headers.get("x-ratelimit-resource").is_none_or(|resource| resource != "graphql") {
+            self.reserved_until = is_half_used.then(|| Instant::now() + until_reset(&answer.headers, now));
+        }
         match ResponseClass::of(answer.status, &answer.headers, &answer.body, now) {
             ResponseClass::Limited(Limit::Secondary(wait)) => {
                 ResponseClass::Limited(Limit::Secondary(self.back_off(wait)))
@@ -53,4 +65,8 @@ impl RateLimit {
         self.blocked_until = Some(now + pause);
         pause
     }
+}
+
+fn time_until(end: Instant) -> Option<Duration> {
+    end.checked_duration_since(Instant::now()).filter(|wait| !wait.is_zero())
 }

@@ -115,13 +115,14 @@ pub(super) fn limited(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
 
 /// The time until the primary limit is reset; `None` if the token has requests left.
 fn exhausted(headers: &HeaderMap, now: UnixNanos) -> Option<Duration> {
-    if rate_limit(headers, "remaining") != Some(0) {
-        return None;
-    }
-    let Some(reset) = rate_limit(headers, "reset") else { return Some(DEFAULT_PAUSE) };
+    (rate_limit(headers, "remaining") == Some(0)).then(|| until_reset(headers, now))
+}
+
+pub(super) fn until_reset(headers: &HeaderMap, now: UnixNanos) -> Duration {
+    let Some(reset) = rate_limit(headers, "reset") else { return DEFAULT_PAUSE };
     // The header has whole seconds, so round up.
     let reset = reset.saturating_add(1).saturating_mul(1_000_000_000);
-    Some(bounded(Duration::from_nanos(reset.saturating_sub(now.get())), RESET_MAX))
+    bounded(Duration::from_nanos(reset.saturating_sub(now.get())), RESET_MAX)
 }
 
 fn bounded(wait: Duration, max: Duration) -> Duration {

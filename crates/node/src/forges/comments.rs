@@ -5,6 +5,7 @@
 
 use http::Method;
 use plimsoll_domain::history::{Number, Sign};
+use plimsoll_domain::ledger::validation::CommitId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -52,6 +53,8 @@ struct PullRequest {
     merged: Option<bool>,
     #[serde(alias = "is_locked", alias = "discussion_locked")]
     locked: Option<bool>,
+    merge_commit_sha: Option<String>,
+    squash_commit_sha: Option<String>,
 }
 
 impl Comments {
@@ -64,8 +67,8 @@ impl Comments {
         let any_page = format!("{}?per_page=1", self.pulls());
         self.listing().one::<IgnoredAny>(&any_page).await?;
         let user = match self.client.ask(&format!("{}/user", self.options.account.api.path()), Call::Get(None)).await {
-            Err(PollError::Absent) if self.options.account.forge == Forge::Github => self.app_user().await?,
-            Err(PollError::Absent) => None,
+            Err(PollError::Absent(_)) if self.options.account.forge == Forge::Github => self.app_user().await?,
+            Err(PollError::Absent(_)) => None,
             found => serde_json::from_value(json_of(&found?)).ok(),
         };
         let named = user.filter(|user| user.name().is_some());
@@ -73,15 +76,22 @@ impl Comments {
     }
 
     /// Makes `text` the only comment of ours. A number that is no merged pull request is skipped, and so is a locked pull request that
-    /// refuses the comment.
+    /// refuses the comment. So is a pull request whose merge commit fails `is_its_merge`: a fork gets titles with the numbers of its upstream.
     pub(crate) async fn put(
         &self,
         author: &User,
         number: Number,
+        is_its_merge: impl Fn(&CommitId) -> bool,
         text: &str,
         if_missing: IfMissing,
     ) -> Result<(), PollError> {
-        let Some(pull_request) = self.merged(number).await? else { return Ok(()) };
+        // GitLab redirects only reads after a rename, so the writes need the listing that has been redirected.
+        let mut listing = self.listing();
+        let Some(pull_request) = self.merged(&mut listing, number).await? else { return Ok(()) };
+        let merge = pull_request.merge_commit_sha.as_ref().or(pull_request.squash_commit_sha.as_ref());
+        if merge.and_then(|id| CommitId::parse(id).ok()).is_some_and(|merge| !is_its_merge(&merge)) {
+            return Ok(());
+        }
         let (list, items, edit) = match self.options.account.forge {
             Forge::Github | Forge::Gitea => {
                 (format!("/issues/{}/comments", number.value), "/issues/comments".to_owned(), Method::PATCH)
@@ -91,7 +101,7 @@ impl Comments {
                 (notes.clone(), notes, Method::PUT)
             }
         };
-        let mut ours: Vec<Comment> = self.listing().all(&format!("{list}?per_page=100")).await?;
+        let mut ours: Vec<Comment> = listing.all(&format!("{list}?per_page=100")).await?;
         ours.retain(|comment| comment.is_marked_by(author));
         // Two leaders must keep the same comment. A comment can be on two pages, if another was added meanwhile.
         ours.sort_by_key(|comment| comment.id);
@@ -108,11 +118,11 @@ impl Comments {
         );
         for (method, path, content) in writes {
             self.client.wait_to_comment().await;
-            match self.listing().send(&path, Call::Write(&method, &content)).await {
-                Err(PollError::Absent) if pull_request.locked == Some(true) => {
+            match listing.send(&path, Call::Write(&method, &content)).await {
+                Err(PollError::Absent(_)) if pull_request.locked == Some(true) => {
                     tracing::info!(repository = %self.options.path, %number, "cannot comment on a locked pull request");
                 }
-                Err(PollError::Absent) => {
+                Err(PollError::Absent(_)) => {
                     return Err(PollError::Rejected("the token may not write comments".to_owned()));
                 }
                 written => _ = written?,
@@ -122,7 +132,7 @@ impl Comments {
     }
 
     /// The number in a commit's title may be that of an issue. At GitLab, `#7` always is, and has nothing to do with `!7`.
-    async fn merged(&self, number: Number) -> Result<Option<PullRequest>, PollError> {
+    async fn merged(&self, listing: &mut Listing, number: Number) -> Result<Option<PullRequest>, PollError> {
         if matches!(
             (self.options.account.forge, number.sign),
             (Forge::Gitlab, Sign::Hash) | (Forge::Github, Sign::Bang)
@@ -130,18 +140,16 @@ impl Comments {
             return Ok(None);
         }
         let path = format!("{}/{}", self.pulls(), number.value);
-        match self.listing().one::<PullRequest>(&path).await {
+        match listing.one::<PullRequest>(&path).await {
             Ok(found) => Ok(Some(found).filter(|found| found.merged == Some(true) || found.state == "merged")),
-            Err(PollError::Absent) => Ok(None),
+            Err(PollError::Absent(_)) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// The token of a GitHub App has no `/user`. Only GraphQL names its bot.
     async fn app_user(&self) -> Result<Option<User>, PollError> {
-        let path = format!("{}/graphql", self.options.account.api.path().trim_end_matches("/v3"));
-        let query = json!({"query": "{ viewer { login } }"});
-        let answer = json_of(&self.client.ask(&path, Call::Write(&Method::POST, &query)).await?);
+        let answer = self.client.query("{ viewer { login } }").await?;
         let name = answer["data"]["viewer"]["login"].as_str().map(|login| login.trim_end_matches("[bot]"));
         Ok(name.map(|name| User { login: Some(format!("{name}[bot]")), username: None }))
     }
@@ -153,7 +161,7 @@ impl Comments {
         }
     }
 
-    /// A new listing each time, as its cache would keep the texts of all comments.
+    /// A new listing for each pull request, as its cache would keep the texts of all comments.
     fn listing(&self) -> Listing {
         Listing::new(&self.client, self.options.path.as_str())
     }

@@ -44,6 +44,6 @@ impl Status {
             id: self.id,
             link: link(self.target_url.as_deref()),
         };
-        Some(Check { commit, branch: None, result })
+        Some(Check { commit, branch: None, result, needs_listing: false })
     }
 }

@@ -1,6 +1,6 @@
 //! The adapter for GitHub.
 //!
-//! - `pulls`, `checks` and `deployments` turn its JSON into reports.
+//! - `pulls`, `checks`, `workflow_runs` and `deployments` turn its JSON into reports.
 //! - `routes` receives a webhook. `delivery` parses one about a pull request, and `webhook_reports` finds that in the ledger.
 //! - `settings` make the `options`. With them, the poller follows the pull requests of a tenant's directives, also in repositories that the
 //!   node does not follow. `discovery` chooses those repositories, `repository_poll` is the topic of each, and `repository` has their names.
@@ -16,8 +16,9 @@ pub(super) mod repository_poll;
 pub(crate) mod routes;
 pub(crate) mod settings;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod webhook_reports;
+mod workflow_runs;
 
 pub use options::GithubOptions;
 pub(crate) use options::{repositories, secrets, tokens};

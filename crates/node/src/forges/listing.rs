@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use http::{HeaderValue, StatusCode, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use plimsoll_domain::timestamp::UnixNanos;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -24,6 +25,12 @@ const PAGES_MAX: usize = 30;
 
 /// How long a page stays in the cache after its last use.
 const CACHED_FOR: Duration = Duration::from_secs(3_600);
+
+/// A forge's times have whole seconds, its replicas lag, and clocks differ. What was read this long after its last change is final.
+const SETTLED_AFTER: Duration = Duration::from_secs(60);
+
+/// How long a list that the token may not read is left alone.
+const DENIED_FOR: Duration = Duration::from_secs(600);
 
 /// The fields that an adapter needs of an answer.
 pub(super) trait Resource: DeserializeOwned + Clone + Send + Sync + 'static {}
@@ -39,11 +46,17 @@ pub(crate) struct Listing {
     /// The path of the repository, which a redirect may have changed.
     root: String,
     cache: BTreeMap<String, Cached>,
+    /// The kinds of lists that were answered with 403: when, and why.
+    denied: BTreeMap<&'static str, (Instant, String)>,
+    /// Whether its reads leave half of the rate limit to the token's owner.
+    is_of_poller: bool,
+    /// The number of requests so far.
+    pub(super) sent: u32,
 }
 
 #[derive(Clone)]
 struct Cached {
-    /// A `Page` of the resource at this path.
+    /// A `Page` of the resource at this path, or a value that was remembered with the time of its last change.
     page: Arc<dyn Any + Send + Sync>,
     used_at: Instant,
 }
@@ -59,7 +72,53 @@ pub(super) struct Page<Content> {
 impl Listing {
     pub(super) fn new(client: &Client, repository: &str) -> Self {
         let root = format!("{}{}", client.account.api.path(), client.account.forge.path_of(repository));
-        Self { client: client.clone(), configured_root: root.clone(), root, cache: BTreeMap::new() }
+        let (cache, denied) = Default::default();
+        Self {
+            client: client.clone(),
+            configured_root: root.clone(),
+            root,
+            cache,
+            denied,
+            is_of_poller: false,
+            sent: 0,
+        }
+    }
+
+    pub(super) fn of_poller(client: &Client, repository: &str) -> Self {
+        Self { is_of_poller: true, ..Self::new(client, repository) }
+    }
+
+    /// What was remembered of a resource, if a list still shows the same time of its last change. That needs no request.
+    pub(super) fn recall<Value: Clone + 'static>(&mut self, name: &str, changed_at: UnixNanos) -> Option<Value> {
+        let cached = self.cache.get_mut(name)?;
+        cached.used_at = Instant::now();
+        let (known_at, value) = cached.page.downcast_ref::<(UnixNanos, Value)>()?;
+        (*known_at == changed_at).then(|| value.clone())
+    }
+
+    /// Remembers what was just read of a resource, unless it has changed a moment ago. `name` must be no path.
+    pub(super) fn remember<Value: Send + Sync + 'static>(&mut self, name: String, changed_at: UnixNanos, value: Value) {
+        if self.client.now().since(changed_at) >= SETTLED_AFTER {
+            self.cache.insert(name, Cached { page: Arc::new((changed_at, value)), used_at: Instant::now() });
+        }
+    }
+
+    /// Fails like the latest request for a kind of list, if that was denied lately.
+    pub(super) fn check_permission(&self, kind: &str) -> Result<(), PollError> {
+        let denied = self.denied.get(kind).filter(|(at, _)| at.elapsed() < DENIED_FOR);
+        denied.map_or(Ok(()), |(_, reason)| Err(PollError::Absent(Some(reason.clone()))))
+    }
+
+    /// Notes whether the token may read a kind of list.
+    pub(super) fn note_permission<Items>(
+        &mut self,
+        kind: &'static str,
+        read: Result<Items, PollError>,
+    ) -> Result<Items, PollError> {
+        if let Err(PollError::Absent(Some(reason))) = &read {
+            self.denied.insert(kind, (Instant::now(), reason.clone()));
+        }
+        read
     }
 
     pub(super) async fn one<Content: Resource>(&mut self, path: &str) -> Result<Content, PollError> {
@@ -122,6 +181,12 @@ impl Listing {
 
     /// After a redirect to a renamed repository, later requests go there at once.
     pub(super) async fn send(&mut self, path: &str, call: Call<'_>) -> Result<Answer, PollError> {
+        if self.is_of_poller
+            && let Some(wait) = self.client.reserved_for().await
+        {
+            return Err(PollError::Reserved(wait));
+        }
+        self.sent = self.sent.wrapping_add(1);
         let response = self.client.ask(&format!("{}{path}", self.root), call).await?;
         if let Some(root) = without_query(&response.path).strip_suffix(without_query(path)) {
             root.clone_into(&mut self.root);

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep_until};
 use super::github::GithubOptions;
 use super::github::discovery::Discovery;
 use super::listing::Listing;
+use super::pace::{Burst, stretched};
 use super::polling::TopicError;
 use super::recorder::Recorder;
 use super::topic::Topic;
@@ -29,7 +30,10 @@ use crate::reports::sources::{SourceHealth, Sources};
 use crate::repositories::all::Repositories;
 use crate::tasks::leader::while_leading;
 
-/// The pause while a queue has not read its branch yet, or a member is not upgraded.
+/// A poll with more requests has caught up, as on a push of many commits. It is not what an idle repository costs.
+const CATCHING_UP: u32 = 20;
+
+/// The pause while git has not been read yet, or a member is not upgraded.
 const NOT_READY_PAUSE: Duration = Duration::from_millis(500);
 
 /// The pause after GitHub has refused a token of `github_tokens`. Only a restart can replace it.
@@ -53,6 +57,7 @@ struct Source {
     health: Arc<SourceHealth>,
     interval: Duration,
     topics: Vec<Scheduled>,
+    burst: Burst,
     /// For `github_repositories`: it adds and removes their topics.
     discovery: Option<Discovery>,
 }
@@ -63,6 +68,8 @@ struct Scheduled {
     listing: Listing,
     due: Instant,
     back_off: BackOff,
+    /// The requests of the latest poll if it has found nothing new, and else 0. `None` until a poll has caught up.
+    idle_requests: Option<u32>,
     /// Why the latest poll has failed.
     error: Option<String>,
 }
@@ -99,14 +106,18 @@ pub(crate) fn pollers(
         let client = client_of(tenant, &options.account);
         let health = sources.get(tenant, SourceKind::Poll, followed.name.as_ref().unwrap_or(&options.path).as_str());
         let topics = topics.into_iter().map(|topic| Scheduled::new(topic, &client, options.path.as_str())).collect();
-        add(tenant, client, Source { health, interval, topics, discovery: None });
+        add(tenant, client, Source { health, interval, topics, burst: Burst::default(), discovery: None });
     }
     for (tenant, token) in &github.tokens {
         let account = Account { forge: Forge::Github, api: github.api.clone(), token: Token::Fixed(token.clone()) };
         let client = client_of(tenant, &account);
         let health = sources.get(tenant, SourceKind::Poll, "github_repositories");
         let discovery = Some(Discovery::new(github, tenant, repositories.of(tenant)));
-        add(tenant, client, Source { health, interval: github.poll, topics: Vec::new(), discovery });
+        add(
+            tenant,
+            client,
+            Source { health, interval: github.poll, topics: Vec::new(), burst: Burst::default(), discovery },
+        );
     }
     pollers
 }
@@ -138,7 +149,7 @@ impl Poller {
         } else if let Err(error) = self.round().await {
             self.sources.iter().for_each(|source| source.health.failed(&error));
             match (error, &self.client.account.token) {
-                (PollError::Limited(wait), _) => wait,
+                (PollError::Limited(wait) | PollError::Reserved(wait), _) => wait,
                 (PollError::Refused, Token::Fixed(_)) => REFUSED_PAUSE,
                 _ => self.back_off.failed(),
             }
@@ -196,11 +207,24 @@ impl Source {
 
     async fn poll(&mut self, recorder: &Recorder<'_>, back_off: &mut BackOff) -> Result<(), PollError> {
         self.topics.sort_by_key(|scheduled| scheduled.due);
-        for scheduled in self.topics.iter_mut().take_while(|scheduled| scheduled.due <= Instant::now()) {
-            let polled = scheduled.poll(recorder, self.interval).await;
+        // Each of `github_repositories` is a repository of its own, and costs one request.
+        let is_paced = self.discovery.is_none();
+        for index in 0..self.topics.len() {
+            if self.topics[index].due > Instant::now() {
+                break;
+            }
+            if let Some(end) = self.burst.blocks_until().filter(|_| is_paced) {
+                self.topics[index].due = end;
+                continue;
+            }
+            let sent_before = self.topics[index].listing.sent;
+            let polled = self.topics[index].poll(recorder, self.interval).await;
+            let idle_requests = self.topics.iter().filter(|_| is_paced).filter_map(|one| one.idle_requests).sum();
+            let scheduled = &mut self.topics[index];
+            self.burst.add(scheduled.listing.sent.wrapping_sub(sent_before), self.interval);
             // After an error of the token, the topic is due as soon as the poller continues.
             scheduled.due = Instant::now();
-            scheduled.due += polled?;
+            scheduled.due += polled?.unwrap_or_else(|| stretched(self.interval, idle_requests));
             back_off.reset();
         }
         Ok(())
@@ -209,17 +233,23 @@ impl Source {
 
 impl Scheduled {
     fn new(topic: Topic, client: &Client, repository: &str) -> Self {
-        Self { topic, listing: Listing::new(client, repository), due: Instant::now(), back_off: RETRY, error: None }
+        let listing = Listing::of_poller(client, repository);
+        Self { topic, listing, due: Instant::now(), back_off: RETRY, idle_requests: None, error: None }
     }
 
-    /// Polls the topic, and returns the time until its next poll.
-    async fn poll(&mut self, recorder: &Recorder<'_>, interval: Duration) -> Result<Duration, PollError> {
+    /// Polls the topic. Returns the time until its next poll, unless that is the usual time.
+    async fn poll(&mut self, recorder: &Recorder<'_>, interval: Duration) -> Result<Option<Duration>, PollError> {
+        let (sent_before, submitted_before) = (self.listing.sent, recorder.submitted());
         match self.topic.poll(&mut self.listing, recorder).await {
-            Ok(()) if self.topic.awaits_branch() => Ok(NOT_READY_PAUSE),
+            Ok(()) if self.topic.awaits_git() => Ok(Some(NOT_READY_PAUSE)),
             Ok(()) => {
                 self.back_off.reset();
                 self.error = None;
-                Ok(interval)
+                let sent = self.listing.sent.wrapping_sub(sent_before);
+                let has_caught_up = self.idle_requests.is_none() || sent > CATCHING_UP;
+                let is_idle = !has_caught_up && recorder.submitted() == submitted_before;
+                self.idle_requests = Some(if is_idle { sent } else { 0 });
+                Ok(None)
             }
             Err(TopicError::Forge(error)) if error.affects_all_requests() => Err(error),
             Err(error) => {
@@ -231,8 +261,8 @@ impl Scheduled {
                 // Any writer can name `acme/wbe` in a directive. That must not alert the operator, who has listed `acme/*`.
                 let may_be_typo = matches!(&self.topic, Topic::Listed(poll) if !poll.is_configured);
                 self.error =
-                    Some(text).filter(|_| !(may_be_typo && matches!(error, TopicError::Forge(PollError::Absent))));
-                Ok(self.topic.pause_after(&error, self.back_off.failed(), interval))
+                    Some(text).filter(|_| !(may_be_typo && matches!(error, TopicError::Forge(PollError::Absent(_)))));
+                Ok(Some(self.topic.pause_after(&error, self.back_off.failed(), interval)))
             }
         }
     }

@@ -1,19 +1,27 @@
 //! Decides which reports of a forge count, and submits those that are new to the ledger.
 
-use futures_util::future::{OptionFuture, join};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::future::{OptionFuture, join3};
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{self, News, PullRequestUrl};
-use plimsoll_domain::ledger::environments::{self, EnvironmentUrl, Target, Timing, TooFarAhead, counts_from};
+use plimsoll_domain::ledger::directives::{self, MergeDescription, News, PullRequestUrl};
+use plimsoll_domain::ledger::environments::{
+    self, EnvironmentUrl, Objection, Objections, Target, Timing, TooFarAhead, counts_from,
+};
 use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::ledger::validation::{Action, CommitId};
+use plimsoll_domain::ledger::validation::{Action, CommitId, Label};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
 use plimsoll_domain::whereabouts::EnvironmentPrefix;
 use plimsoll_store::ledger::LedgerError;
+use plimsoll_wire::peer::ledger::known_since;
 use thiserror::Error;
 use tokio::task::yield_now;
+use tracing::warn;
 
-use super::report::{Check, Deployment, PullRequest};
+use super::deployments::Standing;
+use super::report::{Check, Deployment, Outcome, PullRequest};
 use crate::forge_api::forge::Forge;
 use crate::reports::backlog::{Backlog, KeepError, Sender};
 use crate::reports::fields::web_link;
@@ -33,6 +41,7 @@ pub(super) struct Recorder<'a> {
     pub(super) tenant: &'a TenantId,
     forge: Forge,
     backlog: Option<&'a Backlog>,
+    submitted: AtomicU64,
 }
 
 /// Why a report was not recorded. Recording it again is always safe.
@@ -73,7 +82,12 @@ pub(super) async fn relevance(queue: &QueueHandle, check: &Check) -> Result<Rele
 
 impl<'a> Recorder<'a> {
     pub(super) const fn new(ledger: &'a Consensus, tenant: &'a TenantId, forge: Forge) -> Self {
-        Self { ledger, tenant, forge, backlog: None }
+        Self { ledger, tenant, forge, backlog: None, submitted: AtomicU64::new(0) }
+    }
+
+    /// The number of reports that were new.
+    pub(super) fn submitted(&self) -> u64 {
+        self.submitted.load(Ordering::Relaxed)
     }
 
     /// Keeps commands on disk while there is no quorum. A poller needs no backlog, as it can ask again.
@@ -98,7 +112,7 @@ impl<'a> Recorder<'a> {
 
     /// Records the merge commit of any pull request, and the state of one that the ledger knows. Returns what was new about the state.
     pub(super) async fn pull_request(&self, reported: &PullRequest) -> Result<News, RecordError> {
-        let PullRequest { url, state, updated_at, merge_commit, repository } = reported;
+        let PullRequest { url, state, updated_at, merge_commit, description, repository, .. } = reported;
         let report = directives::Report {
             url: url.clone(),
             state: *state,
@@ -117,9 +131,10 @@ impl<'a> Recorder<'a> {
         // Each report has an id of its own: a client may have reported another state since the last one.
         let state = is_wanted.then(|| self.state(self.ledger.draw_command_id(), report, news));
         let merge = merge_commit.clone().map(|commit| self.merge(url.clone(), commit));
-        let (state, merge) = join(OptionFuture::from(state), OptionFuture::from(merge)).await;
-        state.transpose()?;
-        merge.transpose()?;
+        let described = description.clone().map(|description| self.description(description));
+        let (state, merge, described) =
+            join3(OptionFuture::from(state), OptionFuture::from(merge), OptionFuture::from(described)).await;
+        [state, merge, described].into_iter().flatten().collect::<Result<(), _>>()?;
         Ok(news)
     }
 
@@ -141,37 +156,81 @@ impl<'a> Recorder<'a> {
         self.submit_news(CommandBody::Directives(directives::Command::RecordMerge { url, commit })).await
     }
 
-    pub(super) async fn check(&self, queue: &QueueHandle, check: &Check) -> Result<(), RecordError> {
+    pub(super) async fn description(&self, description: MergeDescription) -> Result<(), KeepError> {
+        self.submit_news(CommandBody::Directives(directives::Command::DescribeMerge(description))).await
+    }
+
+    /// `required` are the checks that must pass for this commit.
+    pub(super) async fn check(
+        &self,
+        queue: &QueueHandle,
+        check: &Check,
+        required: &[Label],
+    ) -> Result<(), RecordError> {
         if relevance(queue, check).await? == Relevance::Counts {
             check_id(check.result.id)?;
             // A result from the far future could never be replaced.
             counts_from(check.result.at, self.ledger.now())?;
-            let required = queue.settings.checks.clone();
+            let required = required.to_vec();
             let action = Action::Report { commit: check.commit.clone(), result: check.result.clone(), required };
             self.submit_news(queue.command(action)).await?;
         }
         Ok(())
     }
 
-    pub(super) async fn deployment(&self, followed: &Followed, deployment: &Deployment) -> Result<(), RecordError> {
-        let Deployment { id, at, environment, commit, url } = deployment;
+    /// Records a deployment, or an objection to the deployment that runs.
+    pub(super) async fn deployment(
+        &self,
+        followed: &Followed,
+        record: &Deployment,
+        standing: Standing,
+    ) -> Result<(), RecordError> {
+        let Deployment { id, at, outcome, environment, commit, url, .. } = record;
         let counts = followed.settings.forge.as_ref().is_some_and(|options| options.counts(environment));
         let Some(repository) = followed.name.as_ref().filter(|_| counts) else { return Ok(()) };
         check_id(id.number)?;
-        let command = environments::Command::Deploy {
-            name: EnvironmentPrefix(Some(repository)).full_name(environment).ok_or(RecordError::Name)?,
-            target: Target::Commit(Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?),
-            url: url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok()),
-            expected: Expected::Unsaid,
-            timing: Some(Timing::claimed(*id, *at, self.ledger.now())?),
+        let name = EnvironmentPrefix(Some(repository)).full_name(environment).ok_or(RecordError::Name)?;
+        let subject = Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?;
+        let timing = Timing::claimed(*id, *at, self.ledger.now())?;
+        let objection = |at, reason: &str| Some(Objection { at, commit: commit.clone(), reason: Label::new(reason) });
+        let running = self.ledger.ledger().environment(self.tenant, &name)?.map(|known| known.current.subject);
+        let none = Objections::none(name.clone());
+        let objections = match (standing, outcome) {
+            (Standing::Deployment, Outcome::Succeeded) => {
+                let url = url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok());
+                let (target, timing) = (Target::Commit(subject), Some(timing));
+                let deploy = environments::Command::Deploy { name, target, url, expected: Expected::Unsaid, timing };
+                return Ok(self.submit_news(deploy.into()).await?);
+            }
+            // After any other failure, the earlier deployment runs on.
+            (Standing::Deployment, _) if running != Some(subject) => return Ok(()),
+            // It may have failed within the second of its success.
+            (Standing::Deployment, Outcome::Failed) => {
+                let at = timing.at.after(Duration::from_millis(1));
+                Objections { withdrawn: objection(at, "a deployment of this commit has failed since"), ..none }
+            }
+            (Standing::Deployment, Outcome::Inactive) => Objections {
+                withdrawn: objection(timing.at, "its deployment is inactive, and has no successor"),
+                ..none
+            },
+            (Standing::Unclear(reason), Outcome::Succeeded) => {
+                Objections { unclear: objection(timing.at, &reason), ..none }
+            }
+            (Standing::Unclear(_) | Standing::Other | Standing::AwaitsGit, _) => return Ok(()),
         };
-        Ok(self.submit_news(command.into()).await?)
+        let unclear = objections.unclear.as_ref().map(|unclear| unclear.reason.clone());
+        let submitted_before = self.submitted();
+        self.submit_news(environments::Command::Object(Box::new(objections)).into()).await?;
+        if let Some(reason) = unclear.filter(|_| self.submitted() > submitted_before) {
+            warn!(%repository, environment, %reason, "a record is not taken for a deployment: if it is one, set deployed_by");
+        }
+        Ok(())
     }
 
     /// While a member runs an older version, the command is dropped. The first poll after the upgrade finds it again.
     async fn submit_news(&self, body: CommandBody) -> Result<(), KeepError> {
         let command = self.command(self.ledger.draw_command_id(), body);
-        if !is_news(self.ledger, &command) {
+        if !self.ledger.members_speak(known_since(&command.body)) || !is_news(self.ledger, &command) {
             return Ok(());
         }
         match self.submit(command).await {
@@ -181,6 +240,7 @@ impl<'a> Recorder<'a> {
     }
 
     async fn submit(&self, command: Command) -> Result<(), KeepError> {
+        self.submitted.fetch_add(1, Ordering::Relaxed);
         let submitted = match self.backlog {
             Some(backlog) => backlog.submit_or_keep(self.ledger, command, Sender::Forge).await.map(drop),
             None => self.ledger.submit(command).await.map(drop).map_err(KeepError::Submit),

@@ -1,10 +1,13 @@
 //! What a forge can report about a repository, in the same terms for all forges.
 
-use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, RepositoryId};
+use std::collections::BTreeSet;
+
+use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
 use plimsoll_domain::ledger::environments::ReportId;
 use plimsoll_domain::ledger::validation::{CheckResult, CommitId, Label};
 use plimsoll_domain::timestamp::UnixNanos;
 
+use crate::forge_api::poll_error::PollError;
 use crate::reports::fields::web_link;
 
 pub(super) enum Report {
@@ -24,6 +27,9 @@ pub(crate) struct PullRequest {
     pub(super) updated_at: UnixNanos,
     /// Only a merged pull request has a merge commit.
     pub(super) merge_commit: Option<CommitId>,
+    /// Whether `merge_commit` is only the head before a fast-forward. GitLab may have put a rebased copy on the branch.
+    pub(super) may_be_rebased: bool,
+    pub(super) description: Option<MergeDescription>,
     /// GitHub's id of the repository, if `url` may belong to another repository.
     pub(super) repository: Option<RepositoryId>,
 }
@@ -31,20 +37,79 @@ pub(crate) struct PullRequest {
 /// A check that has passed or failed. Adapters drop pending and cancelled runs, and those of forks and pull requests.
 pub(crate) struct Check {
     pub(super) commit: CommitId,
-    /// The branch whose push has started the check; `None` for a commit status, which does not tell.
+    /// The branch whose push has started the check; `None` for a commit status and for the check run of an app, which belong to the commit.
     pub(super) branch: Option<String>,
     pub(super) result: CheckResult,
+    /// Whether a delivery cannot tell if the result is a verdict, so that only a listing can.
+    pub(super) needs_listing: bool,
 }
 
-/// A deployment that has succeeded. Adapters drop those to transient environments.
+/// What a forge lists for one commit.
+#[derive(Default)]
+pub(crate) struct CommitChecks {
+    pub(super) finished: Vec<Check>,
+    /// The workflows that were started for it, whatever became of them.
+    pub(super) started: BTreeSet<Label>,
+    /// A list that the token may not read. That matters only if a required check is in no other list.
+    pub(super) denied: Option<PollError>,
+}
+
+/// A forge's record of a deployment that has ended. Adapters drop those to transient environments.
+#[derive(Clone)]
 pub(crate) struct Deployment {
     pub(super) id: ReportId,
     pub(super) at: UnixNanos,
+    pub(super) outcome: Outcome,
     /// The forge's name for the environment.
     pub(super) environment: String,
     pub(super) commit: CommitId,
     /// The URL of the environment.
     pub(super) url: Option<String>,
+    /// What has made the record; `None` at GitLab, where only a job that deploys makes a record.
+    pub(super) maker: Option<Maker>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Succeeded,
+    Failed,
+    /// It had succeeded, and was turned off.
+    Inactive,
+}
+
+#[derive(Clone)]
+pub(super) struct Maker {
+    /// `deploy`, unless a program has chosen another task, such as `deploy:migrations`.
+    pub(super) task: String,
+    /// The workflow of GitHub Actions, if that is known.
+    pub(super) workflow: Option<Workflow>,
+}
+
+#[derive(Clone)]
+pub(super) struct Workflow {
+    /// Such as `deploy.yml`.
+    pub(super) file: Option<String>,
+    /// What has started its run, such as `push` or `schedule`.
+    pub(super) event: String,
+}
+
+/// The description of a merged pull request; `None` if it would tell nothing.
+pub(super) fn description(
+    url: &PullRequestUrl,
+    merged_at: UnixNanos,
+    [title, base, head, head_commit]: [Option<&str>; 4],
+) -> Option<MergeDescription> {
+    let label = |text: Option<&str>| text.map(Label::new).filter(|label| !label.as_str().is_empty());
+    let head_commit = head_commit.and_then(|id| CommitId::parse(id).ok());
+    let (title, base, head) = (label(title), label(base), label(head));
+    (title.is_some() || base.is_some()).then(|| MergeDescription {
+        url: url.clone(),
+        merged_at,
+        title,
+        base,
+        head,
+        head_commit,
+    })
 }
 
 /// The link to a run, if it is a web address that a label can hold in full.

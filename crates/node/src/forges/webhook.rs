@@ -3,6 +3,7 @@
 //! Gitea waits five seconds for an answer, and GitLab disables a hook that gets errors. So a delivery waits for git and for the ledger
 //! only briefly, and its commands are submitted side by side.
 
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,8 +18,9 @@ use plimsoll_wire::problem::Kind;
 use serde::Deserialize;
 use tokio::time::timeout;
 
+use super::deployments::{Standing, fetch_for, standing};
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
-use super::report::{Check, Report};
+use super::report::{Check, Deployment, Report};
 use crate::forge_api::forge::Forge;
 use crate::forges::state::Forges;
 use crate::http::concurrency_limits::Permit;
@@ -38,7 +40,7 @@ const BODY_BYTES_MAX: usize = 25 << 20;
 /// How long a push waits for git.
 const PUSH_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// How long a status waits for git. It may then wait two seconds for the ledger.
+/// How long a status or a deployment waits for git. It may then wait two seconds for the ledger.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 parameters! {
@@ -142,11 +144,11 @@ impl<'a> Webhook<'a> {
                 join_all(queues.map(|queue| read_branch(queue, PUSH_WAIT_MAX))).await;
             }
             (Report::Check(check), Some(followed)) => {
-                try_join_all(followed.queues.iter().map(|queue| self.record_check(queue, &check))).await?;
+                if !(check.needs_listing && is_polled(followed)) {
+                    try_join_all(followed.queues.iter().map(|queue| self.record_check(queue, &check))).await?;
+                }
             }
-            (Report::Deployment(deployment), Some(followed)) => {
-                self.recorder()?.deployment(followed, &deployment).await?;
-            }
+            (Report::Deployment(record), Some(followed)) => self.record_deployment(followed, &record).await?,
         }
         Ok(())
     }
@@ -175,7 +177,17 @@ impl<'a> Webhook<'a> {
             // The check may have overtaken the push of its commit.
             read_branch(queue, STATUS_WAIT_MAX).await;
         }
-        Ok(self.recorder()?.check(queue, check).await?)
+        Ok(self.recorder()?.check(queue, check, &queue.settings.checks).await?)
+    }
+
+    async fn record_deployment(&self, followed: &Followed, record: &Deployment) -> Result<(), ApiError> {
+        let Some(options) = &followed.settings.forge else { return Ok(()) };
+        fetch_for(followed, options, slice::from_ref(record), STATUS_WAIT_MAX).await;
+        let standing = match standing(followed, options, record) {
+            Standing::AwaitsGit if !is_polled(followed) => Standing::Deployment,
+            standing => standing,
+        };
+        Ok(self.recorder()?.deployment(followed, record, standing).await?)
     }
 
     /// A repository that is connected to one forge ignores its namesake at another.
@@ -188,6 +200,11 @@ impl<'a> Webhook<'a> {
             }
         })
     }
+}
+
+/// Whether a poll will find what a delivery does not prove.
+fn is_polled(followed: &Followed) -> bool {
+    followed.settings.forge.as_ref().is_some_and(|options| options.poll.is_some())
 }
 
 /// Git continues to read the branch after `wait_max`. The queue shows any error, as the forge could do nothing about it.

@@ -44,7 +44,7 @@ struct State {
     /// Why the oldest could not be handed on.
     error: Option<String>,
     refused: u64,
-    last_refusal: Option<String>,
+    last_refusal: Option<(TenantId, String)>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -134,15 +134,15 @@ impl Backlog {
         state.reports.iter().map(|kept| &kept.command).filter(|command| command.tenant == *tenant).cloned().collect()
     }
 
-    /// `None` if there is nothing to tell.
-    pub(crate) fn status(&self) -> Option<BacklogStatus> {
+    /// `None` if there is nothing to tell. A refusal names an environment or a pull request, so only its own tenant sees it.
+    pub(crate) fn status(&self, reader: Option<&TenantId>) -> Option<BacklogStatus> {
         let State { reports, error, refused, last_refusal } = &*self.state.borrow();
         (!reports.is_empty() || *refused > 0).then(|| BacklogStatus {
             reports: reports.len() as u64,
             oldest_at: reports.front().map(|oldest| oldest.at.to_text()),
             error: error.clone(),
             refused: *refused,
-            last_refusal: last_refusal.clone(),
+            last_refusal: last_refusal.clone().filter(|(tenant, _)| Some(tenant) == reader).map(|(_, text)| text),
         })
     }
 
@@ -188,7 +188,7 @@ impl Backlog {
             if let Some(refusal) = refusal {
                 tracing::warn!(refusal, "the ledger has refused a report from the backlog");
                 state.refused += 1;
-                state.last_refusal = Some(refusal);
+                state.last_refusal = Some((oldest.command.tenant.clone(), refusal));
             }
         });
         Ok(())

@@ -9,7 +9,7 @@ use crate::metrics::text_format::{counter, escaped, gauge};
 
 pub(crate) fn render(app: &App, reports: &Reports, text: &mut String) {
     let age_of = |time: &Option<String>| Some(app.clock.time().since(UnixNanos::parse(time.as_ref()?)?).as_secs_f64());
-    let backlog = reports.backlog.status().unwrap_or_default();
+    let backlog = reports.backlog.status(None).unwrap_or_default();
     gauge(text, "plimsoll_backlog_reports", "Reports that wait on this node's disk for a quorum.")
         .value(backlog.reports);
     gauge(text, "plimsoll_backlog_age_seconds", "How long the oldest of them has waited.")

@@ -1,10 +1,11 @@
 //! The task that fetches a repository.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use plimsoll_scm::{ScmError, Upstream};
+use plimsoll_scm::{ScmError, Upstream, host_of};
 use plimsoll_store::options::WallClock;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
@@ -18,15 +19,17 @@ use crate::validation::queue_handle::QueueHandle;
 
 pub(crate) const REPOSITORIES: Product = "repositories";
 
-/// How many fetches a node runs at a time.
+/// How many fetches from one host a node runs at a time. So a host that hangs delays only its own repositories.
 const FETCHES_MAX: usize = 8;
 
 /// Starts a task for each repository that has an upstream. They need no ledger.
 pub(crate) fn start(supervisor: &mut Supervisor, repositories: &Repositories, wall_clock: &WallClock) {
-    let permits = Arc::new(Semaphore::new(FETCHES_MAX));
+    let mut by_host = BTreeMap::new();
     for followed in repositories.all().cloned() {
         let Some(upstream) = followed.upstream.clone() else { continue };
-        let fetcher = Fetcher { followed, upstream, permits: Arc::clone(&permits), wall_clock: Arc::clone(wall_clock) };
+        let host = host_of(upstream.location()).to_ascii_lowercase();
+        let permits = by_host.entry(host).or_insert_with(|| Arc::new(Semaphore::new(FETCHES_MAX)));
+        let fetcher = Fetcher { followed, upstream, permits: Arc::clone(permits), wall_clock: Arc::clone(wall_clock) };
         supervisor.spawn(REPOSITORIES, fetcher, Fetcher::run);
     }
 }

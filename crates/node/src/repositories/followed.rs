@@ -22,6 +22,9 @@ use crate::validation::queue_handle::QueueHandle;
 /// How long a request waits for fetches in all.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
+const REPORT_LEAD: Duration = Duration::from_secs(5);
+
 tokio::task_local! {
     static WITHOUT_FETCHES: ();
 }
@@ -103,6 +106,16 @@ impl Followed {
         let Some(number) = number.filter(|_| self.upstream.is_some()) else { return false };
         self.wait_for(number, deadline).await;
         true
+    }
+
+    /// Whether a fetch is worth waiting for.
+    pub(crate) fn can_be_fetched(&self) -> bool {
+        self.upstream.is_some() && self.schedule.borrow().error.is_none()
+    }
+
+    /// Whether the history has everything that was pushed before a report. If it lacks a reported commit then, so does the repository.
+    pub(crate) fn is_fetched_after(&self, reported_at: UnixNanos) -> bool {
+        self.status().fetched_at.is_some_and(|fetched_at| fetched_at.since(reported_at) >= REPORT_LEAD)
     }
 
     /// Fetches at once, as a ref is known to have changed.

@@ -32,6 +32,10 @@ pub(crate) fn of_repository(
     let api = fields.text("forge_api", ApiAddress::parse)?;
     let token_file = fields.text("forge_token_file", path)?;
     let deployments = fields.value("deployments", patterns)?.unwrap_or_default();
+    let deployed_by = fields.value("deployed_by", workflows_and_tasks)?.unwrap_or_default();
+    if !deployed_by.is_empty() && deployments.is_empty() {
+        return Err("deployed_by: needs `deployments`".to_owned());
+    }
     let comment = fields.value("comment", names)?.unwrap_or_default();
     if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() && comment.is_empty() {
         return Ok(None);
@@ -42,6 +46,9 @@ pub(crate) fn of_repository(
     if forge == Forge::Gitea && !deployments.is_empty() {
         return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".to_owned());
     }
+    if forge != Forge::Github && !deployed_by.is_empty() {
+        return Err("deployed_by: is only for GitHub".to_owned());
+    }
     let api = api.or_else(|| ApiAddress::parse(&forge.api_at(&origin?)).ok());
     let api = api.ok_or("forge_api: must be set, unless git is a URL of HTTPS or ssh")?;
     let path = path_at(&api, settings.name.as_deref(), &git.location);
@@ -51,7 +58,7 @@ pub(crate) fn of_repository(
         return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
     }
     let account = Account { forge, api, token: token_file.map_or(Token::Anonymous, Token::File) };
-    Ok(Some(ForgeOptions { account, path, deployments, comment, poll: settings.poll }))
+    Ok(Some(ForgeOptions { account, path, deployments, deployed_by, comment, poll: settings.poll }))
 }
 
 /// The connection that a queue with `checks` implies at a public service.
@@ -61,7 +68,14 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
     let api = ApiAddress::parse(&forge.api_at(&origin)).ok()?;
     let path = path_at(&api, queue.repository.as_deref(), &git.location)?;
     let account = Account { forge, api, token: git.token_file.clone().map_or(Token::Anonymous, Token::File) };
-    Some(ForgeOptions { account, path, deployments: Vec::new(), comment: Vec::new(), poll: queue.poll })
+    Some(ForgeOptions {
+        account,
+        path,
+        deployments: Vec::new(),
+        deployed_by: Vec::new(),
+        comment: Vec::new(),
+        poll: queue.poll,
+    })
 }
 
 fn patterns(list: &Value) -> Result<Vec<String>, String> {
@@ -70,6 +84,16 @@ fn patterns(list: &Value) -> Result<Vec<String>, String> {
             r#"must be a list of at most {PATTERNS_MAX} names of environments, such as ["staging", "production-*"]"#
         )
     })
+}
+
+fn workflows_and_tasks(list: &Value) -> Result<Vec<String>, String> {
+    texts(list, 1..=PATTERNS_MAX, |text| Some(text.trim().to_owned()).filter(|name| !name.is_empty())).ok_or_else(
+        || {
+            format!(
+                r#"must be a list of 1 to {PATTERNS_MAX} files of workflows or names of tasks, such as ["deploy.yml"]"#
+            )
+        },
+    )
 }
 
 fn names(list: &Value) -> Result<Vec<EnvironmentName>, String> {
@@ -92,7 +116,12 @@ fn origin(location: &str) -> Option<String> {
     let authority = rest.split('/').next()?.rsplit('@').next()?;
     match scheme {
         "http" | "https" => Some(format!("{scheme}://{authority}")),
-        _ => Some(format!("https://{}", authority.split(':').next()?)),
+        // These two hosts serve ssh on port 443, and no API.
+        _ => Some(match authority.split(':').next()? {
+            "ssh.github.com" => "https://github.com".to_owned(),
+            "altssh.gitlab.com" => "https://gitlab.com".to_owned(),
+            host => format!("https://{host}"),
+        }),
     }
 }
 
@@ -139,6 +168,8 @@ mod tests {
             ("github", "https://acme.ghe.com/acme/web", "https://api.acme.ghe.com"),
             ("github", "https://git.example:8443/acme/web", "https://git.example:8443/api/v3"),
             ("gitlab", "ssh://git@git.example:2222/acme/web.git", "https://git.example/api/v4"),
+            ("github", "ssh://git@ssh.github.com:443/acme/web.git", "https://api.github.com"),
+            ("gitlab", "ssh://git@altssh.gitlab.com:443/acme/web.git", "https://gitlab.com/api/v4"),
             ("gitea", "http://127.0.0.1:3000/acme/web.git", "http://127.0.0.1:3000/api/v1"),
         ] {
             let connected = connection(&format!("forge = '{forge}', git = '{git}'")).unwrap().unwrap();
@@ -165,6 +196,8 @@ mod tests {
             ("git = 'web', forge = 'gitea', forge_api = 'https://a.example'", "name"),
             ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
             ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
+            ("git = 'https://github.com/a/b', deployed_by = ['a']", "deployed_by"),
+            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deployed_by = ['a']", "deployed_by"),
             ("git = 'https://github.com/a/b', comment = ['eu-*']", "comment"),
             ("git = 'https://github.com/a/b', comment = ['a']", "forge_token_file"),
         ] {

@@ -1,13 +1,17 @@
 //! Makes the repositories to follow from the configuration: its entries first, then one for each queue.
 
 use std::collections::BTreeMap;
+use std::convert::identity;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use async_trait::async_trait;
+use plimsoll_domain::history::{Commits, Refs};
 use plimsoll_domain::id::TenantId;
+use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::RepositoryName;
-use plimsoll_scm::{Git, clone_at};
+use plimsoll_scm::{Git, Host, ScmError, SpareBytes, Upstream, clone_at, host_of};
 
 use super::forge_table;
 use super::options::RepositoryOptions;
@@ -15,20 +19,43 @@ use super::setup::{RepositorySettings, RepositorySetup};
 use crate::settings::git::{GitOptions, is_path};
 use crate::validation::options::QueueOptions;
 
+const NOT_IN_A_DRILL: &str = "a drill fetches no repository, and knows only the commits of its queues";
+
 /// The git mirrors of a node. Queues and entries with the same tenant, location and token file share one, and its lock.
 #[derive(Default)]
 pub(crate) struct Mirrors {
     folder: PathBuf,
     by_name: BTreeMap<String, Arc<Git>>,
+    hosts: BTreeMap<String, Host>,
+    pub(crate) room: MirrorRoom,
+}
+
+/// The disk space that mirrors may take. They are made before the store is open, which knows how much it needs.
+#[derive(Clone, Default)]
+pub(crate) struct MirrorRoom(Arc<OnceLock<SpareBytes>>);
+
+impl MirrorRoom {
+    pub(crate) fn measure_with(&self, spare_bytes: SpareBytes) {
+        drop(self.0.set(spare_bytes));
+    }
 }
 
 impl Mirrors {
     pub(crate) fn new(data_dir: &Path) -> Self {
-        Self { folder: data_dir.join("mirrors"), by_name: BTreeMap::new() }
+        Self { folder: data_dir.join("mirrors"), ..Self::default() }
     }
 
     pub(crate) fn open(&mut self, tenant: &TenantId, git: &GitOptions) -> Arc<Git> {
-        let open = |name: &String| Arc::new(Git::new(&git.location, self.folder.join(name), git.token_file.clone()));
+        self.open_with(tenant, git, identity)
+    }
+
+    fn open_with(&mut self, tenant: &TenantId, git: &GitOptions, adapt: fn(Git) -> Git) -> Arc<Git> {
+        let host = self.hosts.entry(host_of(&git.location).to_ascii_lowercase()).or_default().clone();
+        let room = self.room.clone();
+        let open = |name: &String| {
+            let mirror = Git::new(&git.location, self.folder.join(name), git.token_file.clone());
+            Arc::new(adapt(mirror.sharing(host, Arc::new(move || room.0.get()?()))))
+        };
         Arc::clone(self.by_name.entry(mirror_name(tenant, git)).or_insert_with_key(open))
     }
 
@@ -55,25 +82,51 @@ pub(crate) async fn repositories(
     for entry in configured {
         entries.push(completed(entry.clone()).await);
     }
-    entries.extend(queues.iter().map(of_queue));
-    let setup = |RepositoryOptions { settings, git }| {
-        let upstream = mirrors.as_mut().map(|mirrors| mirrors.open(&settings.tenant, &git) as _);
-        RepositorySetup::new(settings, upstream)
+    entries.extend(queues.iter().map(|queue| (of_queue(queue), false)));
+    let setup = |(RepositoryOptions { settings, git }, is_of_upstream)| {
+        let adapt: fn(Git) -> Git = if is_of_upstream { Git::of_upstream } else { identity };
+        let upstream: Arc<dyn Upstream> = match &mut mirrors {
+            Some(mirrors) => mirrors.open_with(&settings.tenant, &git, adapt),
+            None => Arc::new(InDrill(git.location)),
+        };
+        RepositorySetup::new(settings, Some(upstream))
     };
     entries.into_iter().map(setup).collect()
 }
 
-/// Gives an entry its default name, and replaces a folder within a clone by the clone.
-async fn completed(RepositoryOptions { mut settings, mut git }: RepositoryOptions) -> RepositoryOptions {
-    let mut origin = None;
+/// A repository at a location that is not fetched. It fails, so that answers say that releases and other branches are missing.
+#[derive(Debug)]
+struct InDrill(String);
+
+#[async_trait]
+impl Upstream for InDrill {
+    fn location(&self) -> &str {
+        &self.0
+    }
+
+    async fn fetch(&self, _: &Refs, _: &Commits) -> Result<Option<(Refs, Commits)>, ScmError> {
+        Err(ScmError::failed(NOT_IN_A_DRILL))
+    }
+
+    async fn tag(&self, _: &str) -> Result<Option<CommitId>, ScmError> {
+        Err(ScmError::failed(NOT_IN_A_DRILL))
+    }
+}
+
+/// Gives an entry its default name, and replaces a folder within a clone by the clone. Also returns whether the entry means the remote
+/// `upstream` of that clone: a fork's pull requests are there, and not at `origin`.
+async fn completed(RepositoryOptions { mut settings, mut git }: RepositoryOptions) -> (RepositoryOptions, bool) {
+    let (mut origin, mut upstream) = (None, None);
     if let Some(clone) = clone_at(&git.location).await {
-        origin = clone.origin;
+        [origin, upstream] = [clone.origin, clone.upstream].map(|url| name_of(&url?));
         if let Ok(root) = clone.root.into_os_string().into_string() {
             git.location = root;
         }
     }
-    settings.name = settings.name.or_else(|| name_of(origin.as_deref()?)).or_else(|| name_of(&git.location));
-    RepositoryOptions { settings, git }
+    settings.name = settings.name.or_else(|| upstream.clone()).or(origin).or_else(|| name_of(&git.location));
+    let is_of_upstream =
+        settings.name.as_ref().zip(upstream).is_some_and(|(name, upstream)| name.eq_ignore_ascii_case(&upstream));
+    (RepositoryOptions { settings, git }, is_of_upstream)
 }
 
 fn of_queue(QueueOptions { settings: queue, git, .. }: &QueueOptions) -> RepositoryOptions {
@@ -160,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_folder_of_a_clone_stands_for_the_clone_which_is_named_after_its_origin() {
+    async fn a_folder_of_a_clone_stands_for_the_clone_which_is_named_after_its_upstream_or_origin() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path().canonicalize().unwrap().join("site");
         fs::create_dir_all(root.join("docs")).unwrap();
@@ -174,6 +227,8 @@ mod tests {
         assert_eq!(Path::new(entry.upstream.unwrap().location()), root);
         git(&["remote", "add", "origin", "git@git.example:acme/web.git"]);
         assert_eq!(real(&text, None).await[0].settings.name.as_deref(), Some("acme/web"));
+        git(&["remote", "add", "upstream", "https://me:hu/sh@git.example/others/web.git?token=hush"]);
+        assert_eq!(real(&text, None).await[0].settings.name.as_deref(), Some("others/web"));
     }
 
     #[tokio::test]
@@ -189,6 +244,8 @@ mod tests {
         assert_eq!(entries[1].settings.poll, Some(Duration::from_secs(7)));
         let upstream = |index: usize| entries[index].upstream.as_ref().unwrap();
         assert_eq!([1, 2].map(|other| Arc::ptr_eq(upstream(0), upstream(other))), [true, false]);
-        assert!(real(&text, None).await.iter().all(|entry| entry.upstream.is_none()));
+        for entry in real(&text, None).await {
+            assert_eq!(entry.upstream.unwrap().tag("v1").await, Err(ScmError::failed(NOT_IN_A_DRILL)));
+        }
     }
 }

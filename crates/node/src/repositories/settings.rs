@@ -29,6 +29,7 @@ const KEYS: &[&str] = &[
     "forge_api",
     "forge_token_file",
     "deployments",
+    "deployed_by",
     "comment",
 ];
 
@@ -92,7 +93,8 @@ fn entry(table: &Value, default_tenant: Option<&TenantId>) -> Result<RepositoryO
     let git = GitOptions {
         location: fields.required_text("git", git_names::location)?,
         token_file: fields.text("git_token_file", path)?,
-    };
+    }
+    .checked()?;
     let branches = fields.value("branches", |list| patterns(list, r#"["main", "release-*"]"#))?;
     let settings = RepositorySettings {
         name: fields.text("name", |text| git_names::repository(text, &git.location))?,

@@ -2,12 +2,23 @@
 
 use std::path::PathBuf;
 
+use plimsoll_scm::check_location;
+
 /// The access to a repository. Queues with equal options share a mirror.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GitOptions {
     /// A URL without a password, or a path.
     pub(crate) location: String,
     pub(crate) token_file: Option<PathBuf>,
+}
+
+impl GitOptions {
+    /// Refuses a token for a URL without encryption.
+    pub(crate) fn checked(self) -> Result<Self, String> {
+        check_location(&self.location, self.token_file.is_some())
+            .map_err(|error| format!("git_token_file: {error}"))?;
+        Ok(self)
+    }
 }
 
 /// Whether git takes a location as a path on this machine. A colon before the first slash makes it a URL, or `host:path`.

@@ -60,6 +60,7 @@ impl ValidationSetup {
             queues: options.queues.iter().map(|queue| shared.queue(queue)).collect::<Result<_, _>>()?,
             environments: options.environments.clone(),
             repositories: followed,
+            mirror_room: shared.mirrors.room.clone(),
             webhooks: options.webhooks.iter().map(|webhook| shared.webhook(webhook)).collect::<Result<_, _>>()?,
             forge_secrets: options.forge_secrets.clone(),
             forge_sessions: shared.sessions,

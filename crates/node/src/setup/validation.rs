@@ -11,6 +11,7 @@ use crate::forge_api::account::Sessions;
 use crate::forges::options::WebhookSecrets;
 use crate::http::issuers::options::IssuerOptions;
 use crate::repositories::RepositorySetup;
+use crate::repositories::real_setup::MirrorRoom;
 use crate::validation::QueueSetup;
 use crate::validation::leader::webhooks::Webhook;
 
@@ -22,6 +23,7 @@ pub struct ValidationSetup {
     pub queues: Vec<QueueSetup>,
     /// The repositories to follow. A queue that belongs to none of them has only its own line as history.
     pub repositories: Vec<RepositorySetup>,
+    pub(crate) mirror_room: MirrorRoom,
     pub(crate) environments: ConfiguredEnvironments,
     pub(crate) webhooks: Vec<Arc<Webhook>>,
     pub(crate) forge_secrets: WebhookSecrets,

@@ -39,6 +39,7 @@ const QUEUE_KEYS: &[&str] = &[
     "branch",
     "runner",
     "checks",
+    "checks_if_run",
     "max_concurrent",
     "deadline_s",
     "lease_s",
@@ -74,7 +75,15 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
     let git = GitOptions {
         location: fields.required_text("git", git_names::location)?,
         token_file: fields.text("git_token_file", path)?,
-    };
+    }
+    .checked()?;
+    let checks_if_run = fields.value("checks_if_run", workflows)?.unwrap_or_default();
+    let always = fields.value("checks", checks)?.unwrap_or_default();
+    if always.len() + checks_if_run.len() > CHECKS_MAX || checks_if_run.iter().any(|name| always.contains(name)) {
+        return Err(format!(
+            "checks_if_run: must repeat no name of `checks`, and both may have {CHECKS_MAX} names together"
+        ));
+    }
     let settings = QueueSettings {
         repository: fields.text("repository", |text| git_names::repository(text, &git.location))?,
         branch: fields.text("branch", git_names::branch)?.unwrap_or(defaults.branch),
@@ -83,7 +92,8 @@ fn queue(table: &Value, inherited: &Inherited<'_>) -> Result<QueueOptions, Strin
         lease: fields.seconds("lease_s", 1..=600)?.unwrap_or(defaults.lease),
         promote: fields.text("promote", git_names::full_ref)?,
         poll: fields.seconds("poll_s", 0..=DAY_S)?.or(defaults.poll).filter(|interval| !interval.is_zero()),
-        checks: fields.value("checks", checks)?.unwrap_or_default(),
+        checks: [always, checks_if_run.clone()].concat(),
+        checks_if_run,
         open_ingest: fields.boolean("open_ingest")?.unwrap_or(defaults.open_ingest),
         ..defaults
     };
@@ -101,6 +111,18 @@ fn checks(list: &Value) -> Result<Vec<Label>, String> {
     let name = |text: &str| Some(Label::new(text)).filter(|name| (1..=255).contains(&name.as_str().len()));
     texts(list, 1..=CHECKS_MAX, name)
         .ok_or_else(|| format!(r#"must be a list of 1 to {CHECKS_MAX} names of up to 255 bytes, such as ["ci.yml"]"#))
+}
+
+/// Only a workflow is known not to have run: a job or a status may still come.
+fn workflows(list: &Value) -> Result<Vec<Label>, String> {
+    let names = checks(list)?;
+    let rule = r#"must have only files of workflows of GitHub Actions, such as ["api.yml"]"#;
+    if names.iter().all(|name| is_workflow(name.as_str())) { Ok(names) } else { Err(rule.to_owned()) }
+}
+
+/// Whether a name in `checks` is the file of a workflow.
+pub(crate) fn is_workflow(name: &str) -> bool {
+    matches!(name.rsplit_once('.'), Some((_, "yml" | "yaml")))
 }
 
 fn runner(value: &Value, branch: &str, github_api: &ApiAddress) -> Result<RunnerOptions, String> {

@@ -57,6 +57,8 @@ pub struct QueueSettings {
     pub is_external: bool,
     /// The workflows, statuses or pipelines at its forge that must all pass, if it is external.
     pub checks: Vec<Label>,
+    /// The workflows among `checks` that are required only for the commits that they run for, as with a path filter.
+    pub checks_if_run: Vec<Label>,
 }
 
 impl QueueSettings {
@@ -76,6 +78,7 @@ impl QueueSettings {
             open_ingest: false,
             is_external: false,
             checks: Vec::new(),
+            checks_if_run: Vec::new(),
         }
     }
 

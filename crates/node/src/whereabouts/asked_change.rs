@@ -1,9 +1,9 @@
 //! Connects what was asked for with its pull request and its commit.
 
-use plimsoll_domain::history::{Number, Sign};
-use plimsoll_domain::ledger::directives::{MergeCommit, PullRequest};
+use plimsoll_domain::history::{Number, ReportedMerge, Sign};
+use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullRequest};
 use plimsoll_domain::ledger::packages::Package;
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
 use plimsoll_store::ledger::LedgerError;
 
@@ -20,6 +20,8 @@ pub(super) struct AskedChange {
     pub(super) record: Option<PullRequest>,
     /// The reported merge of that pull request.
     pub(super) merge: Option<MergeCommit>,
+    /// Its title and branches at the forge.
+    pub(super) description: Option<MergeDescription>,
     /// The commit that was asked for, by itself or by its package. Then only that commit is followed, and not the whole pull request.
     pub(super) asked_commit: Option<CommitRef>,
     /// The package that was asked for.
@@ -32,11 +34,14 @@ impl AskedChange {
             id.url = only(lookup.urls_of(name)?);
         }
         let (ledger, tenant) = (lookup.ledger(), lookup.tenant);
-        let (record, merge) = match &id.url {
-            Some(url) => (ledger.pull_request(tenant, url)?, ledger.merge_commit(tenant, url)?),
-            None => (None, None),
-        };
-        Ok(Self { pull_request: Some(id), record, merge, ..Self::default() })
+        let Some(url) = &id.url else { return Ok(Self { pull_request: Some(id), ..Self::default() }) };
+        Ok(Self {
+            record: ledger.pull_request(tenant, url)?,
+            merge: ledger.merge_commit(tenant, url)?,
+            description: ledger.merge_description(tenant, url)?,
+            pull_request: Some(id),
+            ..Self::default()
+        })
     }
 
     pub(super) async fn of_commit(lookup: &Lookup<'_>, commit: CommitRef) -> Result<Self, LedgerError> {
@@ -74,6 +79,15 @@ impl AskedChange {
         self.asked_commit.clone().or_else(reported)
     }
 
+    pub(super) fn reported_merge(&self) -> Option<ReportedMerge> {
+        Some(ReportedMerge { commit: self.merge.as_ref()?.commit.clone(), title: self.title().cloned() })
+    }
+
+    /// The title of its pull request at the forge.
+    pub(super) fn title(&self) -> Option<&Label> {
+        self.description.as_ref()?.title.as_ref()
+    }
+
     /// The repository of its pull request.
     pub(super) fn repository(&self) -> Option<&RepositoryName> {
         Some(&self.pull_request.as_ref()?.name.as_ref()?.repository)
@@ -102,7 +116,12 @@ impl AskedChange {
                     // At GitLab, `Log in (#7)` names an issue, and not the merge request !7.
                     let is_issue =
                         !id.is_at_gitlab() && change.pull_request.as_ref().is_some_and(PullRequestId::is_at_gitlab);
-                    if !is_issue {
+                    // In a fork, `Log in (#7)` may have come from upstream.
+                    let is_its_merge = change.reported_merge().zip(number_of(&id)).is_none_or(|(reported, number)| {
+                        let real = history.merge_with_report(number, Some(&reported));
+                        real.is_some_and(|real| history.is_same_merge(real, merge))
+                    });
+                    if !is_issue && is_its_merge {
                         return Ok(change);
                     }
                 }

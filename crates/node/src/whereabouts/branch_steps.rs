@@ -1,6 +1,6 @@
 //! The steps on branches and tags: where a change was merged, whether it is green there, and which releases have it.
 
-use plimsoll_domain::history::{ChangeStatus, Presence, Vertex, has_version, matches_pattern};
+use plimsoll_domain::history::{ChangeStatus, Presence, Vertex, is_release_branch, matches_pattern};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::{LinePosition, ProjectName};
 use plimsoll_store::ledger::LedgerError;
@@ -13,9 +13,6 @@ use super::lookup::Lookup;
 use super::verdict::{Validation, validation};
 use crate::validation::queue_handle::{LocalState, QueueHandle};
 use crate::validation::verdicts::Verdicts;
-
-/// Of several branches that have a change, a branch with such a word in its name is shown.
-const WORDS_OF_RELEASE_BRANCHES: [&str; 5] = ["release", "stable", "maint", "develop", "lts"];
 
 /// A branch that has a change, or had it.
 pub(super) struct ChangeOnBranch<'a> {
@@ -38,6 +35,7 @@ pub(super) async fn add_steps<'a>(
     answer: &mut AnswerBuilder,
 ) -> Result<Vec<ChangeOnBranch<'a>>, LedgerError> {
     let mut branches = Vec::new();
+    answer.title = answer.title.take().or_else(|| change.title().map(ToString::to_string));
     for located in locations {
         answer.title.get_or_insert_with(|| located.history.title(located.containment.origin).to_owned());
         branches.extend(branches_of(located).await?);
@@ -99,10 +97,8 @@ fn branch_with_original<'a>(LocatedChange { history, containment, .. }: &'a Loca
     if history.default_branch().and_then(|name| history.branches().get(name)).is_some_and(has_it) {
         return None;
     }
-    let is_of_release =
-        |name: &str| has_version(name) || WORDS_OF_RELEASE_BRANCHES.iter().any(|word| name.contains(word));
     let branches = history.branches().iter().filter(|(_, head)| has_it(head)).map(|(name, _)| name.as_str());
-    branches.min_by_key(|name| (!is_of_release(name), name.len()))
+    branches.min_by_key(|name| (!is_release_branch(name), name.len()))
 }
 
 impl<'a> ChangeOnBranch<'a> {
@@ -155,6 +151,10 @@ fn add_merges(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) {
             let at = located.history.committed_at(commit);
             let state = if status.presence == Presence::Present { StepState::Merged } else { StepState::Reverted };
             let step = answer.add(StepKind::Merged, state, Some(at), format!("{} on {name}", id.short()));
+            if let Some(remark) = located.remark.as_ref().filter(|_| place == 1) {
+                step.message = format!("{}, {remark}", step.message);
+                step.reason = Some(remark.clone());
+            }
             step.name = Some(name.to_owned());
             step.branch = Some((*branch).to_owned());
             step.commit = Some(id.to_string());
@@ -174,10 +174,15 @@ fn add_validations(branches: &[ChangeOnBranch<'_>], answer: &mut AnswerBuilder) 
         let Some(queue) = queue.filter(|_| at_head.presence == Presence::Present) else { continue };
         let queue = &queue.settings.name;
         let (state, since, message, reason) = match validation {
-            Some(Validation { state, since, commit, explanation, .. }) => {
-                (*state, *since, format!("{} on {queue}", commit.short()), explanation.trim_end_matches('.'))
+            Some(Validation { state, since, commit, explanation, missing, .. }) => {
+                let lack = if missing.is_empty() {
+                    String::new()
+                } else {
+                    format!(": no result from {}", missing.join(" and "))
+                };
+                (*state, *since, format!("{} on {queue}{lack}", commit.short()), explanation.trim_end_matches('.'))
             }
-            None => (StepState::NeverChecked, None, format!("on {queue}"), "the queue has not ingested it yet"),
+            None => (StepState::NeverChecked, None, format!("on {queue}"), "the queue has not seen it yet"),
         };
         let step = answer.add(StepKind::Validated, state, since, message);
         step.name = Some(queue.to_string());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, Presence, TooFarApart, Vertex};
 use plimsoll_domain::ledger::packages::Subject;
-use plimsoll_domain::whereabouts::CommitRef;
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
 
@@ -52,6 +52,7 @@ impl Comparer {
 
     pub(crate) async fn describe(
         &self,
+        ledger: &Ledger,
         Difference { change, direction, statuses: [old, new] }: Difference,
     ) -> Result<ComparedChange, LedgerError> {
         let history = &self.history;
@@ -66,7 +67,7 @@ impl Comparer {
             of: self.name_of(change),
             direction: shown_direction.to_string(),
             reason: reason.map(|reason| reason.to_string()),
-            title: history.summary(change.commit).to_owned(),
+            title: self.title_of(ledger, change)?,
             pull_request: change.number.map(|number| number.to_string()),
             commit: history.id(change.commit).to_string(),
             at: history.committed_at(change.commit).to_text(),
@@ -76,6 +77,22 @@ impl Comparer {
                 .or_else(|| evidence(history, change.commit, decisive)),
             doubt: doubt(history, new).or_else(|| doubt(history, old)),
         })
+    }
+
+    /// The title at the forge, or else in git. After a rebase, git has only the title of the last commit.
+    pub(super) fn title_of(&self, ledger: &Ledger, Change { commit, number }: Change) -> Result<String, LedgerError> {
+        let tenant = &self.repository.settings.tenant;
+        if let Some(number) = number {
+            for reported in ledger.merged_by(tenant, self.history.id(commit).as_str()) {
+                let (_, url) = reported?;
+                if PullRequestName::of(&url).is_some_and(|name| name.number == u64::from(number.value))
+                    && let Some(title) = ledger.merge_description(tenant, &url)?.and_then(|merge| merge.title)
+                {
+                    return Ok(title.to_string());
+                }
+            }
+        }
+        Ok(self.history.summary(commit).to_owned())
     }
 
     fn has_reached_default_branch(&self, change: Change) -> bool {

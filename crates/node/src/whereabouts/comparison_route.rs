@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::answer_builder::stale;
 use super::comparison::Comparer;
+use super::explanation::objection;
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
 use crate::environments::view::Environments;
@@ -74,24 +75,37 @@ pub(super) async fn get_comparison(
         parts.next()?.parse::<usize>().ok()
     };
     let start = paging.after(List::Comparison, position)?.unwrap_or_default();
-    let differences = comparer.between(reading.ledger.ledger(), sides[0].commit, sides[1].commit).await?;
-    let differences =
-        differences.map_err(|limit| ApiError::new(Kind::InvalidField, limit.to_string()).in_field("to"))?;
+    let (ledger, history) = (reading.ledger.ledger(), &comparer.history);
+    let commits = [sides[0].commit, sides[1].commit];
+    let differences = match (start > 0).then(|| state.comparisons.take(history, commits)).flatten() {
+        Some(kept) => kept,
+        None => (comparer.between(ledger, commits[0], commits[1]).await?)
+            .map_err(|limit| ApiError::new(Kind::InvalidField, limit.to_string()).in_field("to"))?,
+    };
+    let objected = Sides { comparer: &comparer, environments: &search.environments }.objections_to(&sides)?;
     let mut items = Vec::new();
     for difference in differences.iter().skip(start).take(paging.limit()) {
-        items.push(comparer.describe(*difference).await?);
+        let mut item = comparer.describe(ledger, *difference).await?;
+        if item.doubt.is_none() && !objected.is_empty() {
+            let containment = difference.change.follow(history);
+            item.doubt = objected.iter().find_map(|(side, all)| objection(history, all, &containment, side.commit));
+        }
+        items.push(item);
     }
-    let [from, to] = sides.map(|side| side.to_json(&comparer));
+    let [from, to] = sides.each_ref().map(|side| side.to_json(&comparer));
     let end = start + items.len();
     let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count();
+    let count = differences.len();
+    if end < count {
+        state.comparisons.keep(history, commits, differences);
+    }
     Ok(reading.answer(&v1::Comparison {
         repository: comparer.repository.name.as_ref().map(ToString::to_string),
-        next: (end < differences.len())
-            .then(|| page::encode(List::Comparison, &format!("{} {} {end}", from.commit, to.commit))),
+        next: (end < count).then(|| page::encode(List::Comparison, &format!("{} {} {end}", from.commit, to.commit))),
         from,
         to,
         arrives: arrives as u64,
-        leaves: (differences.len() - arrives) as u64,
+        leaves: (count - arrives) as u64,
         items,
         stale_history: stale(&comparer.repository),
     }))

@@ -15,7 +15,8 @@ use tokio::task::yield_now;
 use super::answer_builder::{AnswerBuilder, Need};
 use super::asked_change::AskedChange;
 use super::branch_steps::{ChangeOnBranch, project_validation};
-use super::located_change::{LocatedChange, miss_if_newer};
+use super::explanation::objection;
+use super::located_change::{LocatedChange, add_doubt, miss_if_newer};
 use super::lookup::Lookup;
 use super::verdict::Validation;
 use crate::environments::order::short_name;
@@ -211,6 +212,12 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
             Built::Known(located, _, status) => step.evidence = located.evidence(status),
             Built::Same | Built::Unknown(_) => {}
         }
+        let doubt = self.lookup.environments.objections(name)?.and_then(|all| match built {
+            Built::Known(located, at, _) => objection(&located.history, &all, &located.containment, at),
+            Built::Same => all.withdrawn.or(all.unclear).map(|one| one.reason.to_string()),
+            Built::Unknown(_) => None,
+        });
+        add_doubt(step, doubt);
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Puts into words why a commit has a change, or has not.
 
-use plimsoll_domain::history::{ChangeStatus, Doubt, History, Presence, Vertex};
+use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Presence, Vertex};
+use plimsoll_domain::ledger::environments::{Objection, Objections};
 use plimsoll_wire::http::v1::{Evidence, EvidenceKind};
 
 /// The copy or revert that decides a status; `None` if `origin`, the commit of the change, does so itself.
@@ -38,7 +39,24 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
         Doubt::MayBeReverted(by) => format!("may be reverted by {}", name(history, by)),
         Doubt::PartlyReverted(by) => format!("partly reverted by {}", name(history, by)),
         Doubt::PartlyCopied(by) => format!("partly copied by {}", name(history, by)),
+        Doubt::OnlySameTitle(copy) => format!("only its title makes {} a backport", name(history, copy)),
+        Doubt::MayBeMissingFrom(by) => format!("{} may lack it: git no longer has its branch", name(history, by)),
+        Doubt::SharesNumber(other) => format!("{} has the same number", history.id(other).short()),
+        Doubt::NumberOfFormerProject => "its number is from before the repository began again at #1".to_owned(),
     })
+}
+
+/// Why an environment may not be as its commit `running` says. A record that may be a deployment matters only if it differs in the change.
+pub(crate) fn objection(
+    history: &History,
+    Objections { withdrawn, unclear, .. }: &Objections,
+    containment: &Containment,
+    running: Vertex,
+) -> Option<String> {
+    let has_it = |commit| containment.at(commit).presence == Presence::Present;
+    let differs = |one: &&Objection| history.find(one.commit.as_str()).is_some_and(has_it) != has_it(running);
+    let withdrawn = withdrawn.as_ref().filter(|_| has_it(running));
+    withdrawn.or(unclear.as_ref().filter(differs)).map(|one| one.reason.to_string())
 }
 
 /// The pull request of a commit or of its merge. A merge further out would be the merge of a whole release.

@@ -1,9 +1,8 @@
 //! Follows a change through the history of its repository, and puts what is found into words.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use plimsoll_domain::history::{ChangeStatus, Containment, History};
+use plimsoll_domain::history::{ChangeStatus, Containment, Doubt, History, Number, Sign};
 use plimsoll_domain::ledger::directives::PullRequestState;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
@@ -13,10 +12,8 @@ use plimsoll_wire::http::v1::{Evidence, EvidenceKind, StepKind, WhereStep};
 use super::asked_change::{AskedChange, number_of};
 use super::explanation::{doubt, evidence};
 use super::lookup::Lookup;
+use super::stack::carriers;
 use crate::repositories::followed::{Followed, View};
-
-/// A report may be a little older than the fetch that lacks its commit: clocks differ, and forges have replicas.
-const REPORT_LEAD: Duration = Duration::from_secs(5);
 
 /// A change in one repository, with the commits there that contain it.
 pub(super) struct LocatedChange<'a> {
@@ -25,6 +22,8 @@ pub(super) struct LocatedChange<'a> {
     /// The ingested head of each of the repository's queues.
     pub(super) heads: Vec<Option<CommitId>>,
     pub(super) containment: Containment,
+    /// How it was found, if its commit does not show that: `with #1`.
+    pub(super) remark: Option<String>,
 }
 
 impl<'a> LocatedChange<'a> {
@@ -41,8 +40,14 @@ impl<'a> LocatedChange<'a> {
         let mut locations = Vec::new();
         for repository in &repositories {
             let View { history, heads } = lookup.view(repository).await?;
-            let containment = follow(&history, change, own.is_some());
-            locations.extend(containment.map(|containment| Self { repository, history, heads, containment }));
+            let found = follow(lookup, &history, change, own.is_some())?;
+            locations.extend(found.map(|(containment, remark)| Self {
+                repository,
+                history,
+                heads,
+                containment,
+                remark,
+            }));
         }
         if locations.is_empty() {
             match (&change.asked_commit, &change.merge, &change.record) {
@@ -73,10 +78,7 @@ impl<'a> LocatedChange<'a> {
     }
 
     pub(super) fn add_doubt(&self, step: &mut WhereStep, status: ChangeStatus) {
-        step.doubt = doubt(&self.history, status);
-        if let Some(doubt) = &step.doubt {
-            step.message = format!("{} ({doubt})", step.message);
-        }
+        add_doubt(step, doubt(&self.history, status));
     }
 
     /// The copy or revert that decides a status; `None` if the change itself does.
@@ -85,26 +87,59 @@ impl<'a> LocatedChange<'a> {
     }
 }
 
+/// Adds a doubt to the field and to the message of a step, beside a doubt that it has already.
+pub(super) fn add_doubt(step: &mut WhereStep, doubt: Option<String>) {
+    let Some(doubt) = doubt else { return };
+    step.message = format!("{} ({doubt})", step.message);
+    step.doubt = Some(step.doubt.take().map_or_else(|| doubt.clone(), |earlier| format!("{earlier}; {doubt}")));
+}
+
 /// Asks for a fetch because of a reported commit, unless the last fetch was after the report: then git does not have the commit.
 pub(super) fn miss_if_newer<'a>(lookup: &Lookup<'a>, repository: &'a Arc<Followed>, reported_at: UnixNanos) {
-    if repository.status().fetched_at.is_none_or(|fetched_at| fetched_at.since(reported_at) < REPORT_LEAD) {
+    if !repository.is_fetched_after(reported_at) {
         lookup.miss([repository]);
     }
 }
 
-/// A reported merge commit goes before the numbers in messages. Those numbers count only in the pull request's own repository.
-fn follow(history: &History, change: &AskedChange, is_own: bool) -> Option<Containment> {
+/// A containment, and the remark on how the change was found.
+type Found = (Containment, Option<String>);
+
+/// What was reported beats the numbers in messages. Those numbers are read only in the pull request's own repository.
+fn follow(
+    lookup: &Lookup<'_>,
+    history: &History,
+    change: &AskedChange,
+    is_own: bool,
+) -> Result<Option<Found>, LedgerError> {
+    let by_commit = |digits: &str| Some((history.follow_commit(history.find(digits)?), None));
     if let Some(asked) = &change.asked_commit {
-        return Some(history.follow_commit(history.find(asked.digits())?));
+        return Ok(by_commit(asked.digits()));
     }
-    let reported = change.merge.as_ref().and_then(|merge| history.find(merge.commit.as_str()));
+    let reported = change.reported_merge();
     let Some(number) = change.pull_request.as_ref().and_then(number_of).filter(|_| is_own) else {
-        return Some(history.follow_commit(reported?));
+        return Ok(reported.and_then(|reported| by_commit(reported.commit.as_str())));
     };
+    if reported.is_none() {
+        return Ok(by_message(history, change, number));
+    }
+    let merge = history.merge_with_report(number, reported.as_ref());
+    let carriers = change.description.as_ref().map_or(Ok(Vec::new()), |own| carriers(lookup, history, own, merge))?;
+    let merges: Vec<_> = merge.into_iter().chain(carriers.iter().map(|carrier| carrier.merge)).collect();
+    let remark = carriers
+        .first()
+        .filter(|_| merge.is_none())
+        .map(|carrier| format!("with {}{}", if number.sign == Sign::Bang { '!' } else { '#' }, carrier.number));
+    let Some((first, others)) = merges.split_first() else { return Ok(None) };
+    let doubt =
+        carriers.iter().find(|carrier| !carrier.is_certain).map(|carrier| Doubt::MayBeMissingFrom(carrier.merge));
+    Ok(Some((history.follow_pull_request(number, *first, others).with_doubt(doubt), remark)))
+}
+
+fn by_message(history: &History, change: &AskedChange, number: Number) -> Option<Found> {
     // A commit from before the forge last saw the pull request open belongs to another pull request with that number, as in a fork.
     let open_at =
         change.record.as_ref().filter(|record| record.state == PullRequestState::Open).and_then(|open| open.updated_at);
-    let by_message =
-        || history.merge_of(number).filter(|merge| open_at.is_none_or(|at| history.committed_at(*merge) >= at));
-    Some(history.follow_pull_request(number, reported.or_else(by_message)?))
+    let containment = history.follow_number(number)?;
+    let remark = history.is_only_closed(number).then(|| format!("by \"Closes {number}\", which may name an issue"));
+    open_at.is_none_or(|at| history.committed_at(containment.origin) >= at).then_some((containment, remark))
 }

@@ -167,5 +167,5 @@ pub(super) fn pull_request_of(produced: &ProducedRef) -> Option<PullRequestId> {
     }
     let name =
         PullRequestName { repository: RepositoryName::new(&produced.key.target_repo), number: resolution.number };
-    Some(PullRequestId { url: PullRequestUrl::parse(&resolution.url).ok(), ..PullRequestId::named(name, false) })
+    Some(PullRequestId { url: PullRequestUrl::parse_typed(&resolution.url).ok(), ..PullRequestId::named(name, false) })
 }

@@ -7,7 +7,7 @@ use plimsoll_wire::http::v1::RepositoryState;
 use plimsoll_wire::problem::Kind;
 
 use super::lookup::Lookup;
-use super::search::numbered;
+use super::search::{bare_number, numbered};
 use crate::http::error::ApiError;
 use crate::repositories::followed::Followed;
 
@@ -22,8 +22,9 @@ pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError,
         let detail = format!("this node is still reading the history of {}", name(reading));
         return Ok(ApiError::not_ready(detail));
     }
-    let url = PullRequestUrl::parse(text).ok();
+    let url = PullRequestUrl::parse_typed(text).ok();
     let pull_request = url.as_ref().and_then(PullRequestName::of).or_else(|| numbered(text));
+    let pull_request = pull_request.or_else(|| numbered(&format!("#{}", bare_number(text)?)));
     let of_commit = CommitRef::parse(text).map(|commit| commit.repository);
     let repository = (pull_request.as_ref().map(|name| name.repository.clone()))
         .or_else(|| of_commit.clone().unwrap_or_else(|| TagRef::parse(text).map(|tag| tag.repository)))
@@ -32,7 +33,7 @@ pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError,
     let cause = match (failing, &lacking[..]) {
         (Some((failing, error)), _) => format!("The history of {} cannot be read: {error}", name(failing)),
         (None, [first, ..]) if pull_request.is_none() && of_commit.is_none() => {
-            format!("The history of {} has no such tag", name(first))
+            format!("The history of {} has no such tag or branch", name(first))
         }
         (None, [first, ..]) if lookup.view(first).await?.history.is_shallow() => {
             format!("The clone of {} is shallow, so it may be older: run `git fetch --unshallow` there", name(first))
@@ -54,9 +55,12 @@ fn without_a_miss(lookup: &Lookup<'_>, repository: Option<&RepositoryName>, is_o
     match repository {
         Some(name) if lookup.named(name).is_none() => format!("The repository {name} is not followed. {HOW_TO_FOLLOW}"),
         _ if is_of_git && lookup.followed().is_empty() => format!("Its repository is not followed. {HOW_TO_FOLLOW}"),
+        _ if is_of_git && lookup.followed().iter().all(|one| one.name.is_none()) => {
+            "Only commits are found in a repository without a name: set `repository` in its queue".to_owned()
+        }
         _ if is_of_git => "It is on none of the branches that are shown, and in no release".to_owned(),
         _ if is_url => "At this forge, a pull request is found by a directive, an artifact, or a report of its state".to_owned(),
-        _ => "Give a pull request as its URL or owner/repo#7, 7 or more digits of a commit, a whole digest, or an id with its letter case"
+        _ => "Give a pull request as its URL or owner/repo#7, 7 or more digits of a commit, a tag, a branch, a whole digest, or an id with its letter case"
             .to_owned(),
     }
 }

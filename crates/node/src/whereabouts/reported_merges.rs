@@ -3,7 +3,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use plimsoll_domain::history::{Changes, History, Number, ReportedMerges, Sign};
+use plimsoll_domain::history::{Changes, History, Number, ReportedMerge, ReportedMerges, Sign};
+use plimsoll_domain::ledger::directives::PullRequestUrl;
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::whereabouts::{PullRequestId, PullRequestName};
 use plimsoll_store::ledger::{Ledger, LedgerError};
@@ -47,11 +48,16 @@ impl ReportedMerges for LedgerMerges<'_> {
         Some(if number.sign == Sign::Bare { Number { sign: Sign::Hash, ..number } } else { number })
     }
 
-    fn commit_of(&self, number: Number) -> Option<CommitId> {
+    fn merge_of(&self, number: Number) -> Option<ReportedMerge> {
         let name = PullRequestName { repository: self.repository.name.clone()?, number: number.value.into() };
-        let mut urls = self.forges.iter().flat_map(|forge| name.urls_at(forge));
-        urls.find_map(|url| {
-            Some(self.checked(self.ledger.merge_commit(&self.repository.settings.tenant, &url))??.commit)
+        let tenant = &self.repository.settings.tenant;
+        // At GitLab, `#7` is an issue, and has nothing to do with `!7`.
+        let is_meant =
+            |url: &PullRequestUrl| number.sign != Sign::Hash || !PullRequestId::at(url.clone()).is_at_gitlab();
+        self.forges.iter().flat_map(|forge| name.urls_at(forge)).filter(is_meant).find_map(|url| {
+            let commit = self.checked(self.ledger.merge_commit(tenant, &url))??.commit;
+            let title = self.checked(self.ledger.merge_description(tenant, &url))?.and_then(|merge| merge.title);
+            Some(ReportedMerge { commit, title })
         })
     }
 }

@@ -33,8 +33,8 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<WhereState>> {
 
 parameters! {
     struct Change in Query {
-        /// A pull request as its URL, `owner/repo#7` or `#7`; a commit or 7 or more of its first digits; a tag as `owner/repo@v1.4.2`; an
-        /// artifact; a directive; or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
+        /// A pull request as its URL, `owner/repo#7`, `#7` or `7`; a commit or 7 or more of its first digits; a tag or a branch, as
+        /// `owner/repo@v1.4.2`; an artifact; a directive; or the id, digest or name of a package. The prefixes `artifact:`, `directive:` and `package:` choose one kind.
         #[param(value_type = String, min_length = 1, example = "acme/web#7")]
         of: Option<String> = any_text,
     }

@@ -55,7 +55,10 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, A
         matches.add_packages(lookup, text)?;
     }
     if matches.is_empty() {
-        matches.add_tags(lookup, text).await?;
+        matches.add_refs(lookup, text).await?;
+    }
+    if let Some(number) = bare_number(text).filter(|_| matches.is_empty()) {
+        matches.add_merges_of(lookup, number, false).await?;
     }
     Ok(matches)
 }
@@ -67,6 +70,11 @@ pub(super) fn numbered(text: &str) -> Option<PullRequestName> {
     Some(PullRequestName { repository: RepositoryName::new(repository), number })
 }
 
+/// Reads `5273`, which a shell does not take for a comment. Seven digits are a commit.
+pub(super) fn bare_number(text: &str) -> Option<u64> {
+    text.parse().ok().filter(|_| text.len() < 7 && !text.starts_with('+'))
+}
+
 impl Matches {
     const fn is_empty(&self) -> bool {
         self.known.is_empty() && self.guessed.is_none()
@@ -75,9 +83,10 @@ impl Matches {
     async fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
         // Browsers hide the scheme.
         let with_scheme =
-            || PullRequestUrl::parse(&format!("https://{text}")).ok().filter(|url| url.forge().contains('.'));
-        let url =
-            PullRequestUrl::parse(text).ok().or_else(|| with_scheme().filter(|url| PullRequestName::of(url).is_some()));
+            || PullRequestUrl::parse_typed(&format!("https://{text}")).ok().filter(|url| url.forge().contains('.'));
+        let url = PullRequestUrl::parse_typed(text)
+            .ok()
+            .or_else(|| with_scheme().filter(|url| PullRequestName::of(url).is_some()));
         let is_merge_request = text.contains('!');
         let followed = numbered(text).and_then(|PullRequestName { repository, number }| {
             let repository = lookup.named(&repository)?.name.clone().unwrap_or(repository);
@@ -140,15 +149,16 @@ impl Matches {
         Ok(())
     }
 
-    /// A tag stands for its commit. Any text could be a tag, so only a text that looks like a tag leads to a fetch.
-    async fn add_tags(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
+    /// A tag or a branch stands for its commit. Any text could be a tag, so only a text that looks like a tag leads to a fetch.
+    async fn add_refs(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
         let named = TagRef::parse(text).and_then(|TagRef { repository, tag }| Some((lookup.named(&repository)?, tag)));
         let (repositories, tag) = match &named {
             Some((repository, tag)) => (slice::from_ref(*repository), tag.as_str()),
             None => (lookup.followed(), text),
         };
         for repository in repositories {
-            let commit = lookup.view(repository).await?.history.tagged(tag);
+            let history = lookup.view(repository).await?.history;
+            let commit = history.tagged(tag).or_else(|| history.branch_head(tag));
             self.known.extend(commit.map(|commit| Match::Commit(CommitRef::new(repository.name.clone(), &commit))));
         }
         if self.known.is_empty() && (named.is_some() || (has_version(text) && !text.contains([':', '@']))) {

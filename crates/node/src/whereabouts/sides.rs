@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use plimsoll_domain::history::Vertex;
 use plimsoll_domain::ledger::Sequence;
-use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName};
+use plimsoll_domain::ledger::environments::{Deployment, Environment, EnvironmentName, Objections};
 use plimsoll_domain::ledger::validation::ProjectName;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, TagRef};
@@ -131,6 +131,16 @@ impl Sides<'_> {
         };
         let all = iter::once(Ok(current.clone())).chain(self.environments.history(name, Some(current.place())));
         all.take(DEPLOYMENTS_MAX).filter_map(move |deployment| deployment.map(known).transpose())
+    }
+
+    /// The environments among some sides to which their forge has objections.
+    pub(super) fn objections_to<'s>(&self, sides: &'s [Side]) -> Result<Vec<(&'s Side, Objections)>, LedgerError> {
+        let mut found = Vec::new();
+        for side in sides.iter().filter(|side| side.kind == SideKind::Environment) {
+            let Ok(name) = EnvironmentName::parse(&*side.name) else { continue };
+            found.extend(self.environments.objections(&name)?.map(|objections| (side, objections)));
+        }
+        Ok(found)
     }
 
     pub(super) fn of_environment(&self, environment: &Environment) -> Option<Side> {

@@ -6,6 +6,7 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::problem::Kind;
 
+use super::comparisons_in_progress::ComparisonsInProgress;
 use super::lookup::Indexes;
 use super::merge_times::MergeTimes;
 use crate::environments::state::AllEnvironments;
@@ -18,6 +19,7 @@ pub(crate) struct WhereState {
     pub(crate) repositories: Repositories,
     pub(crate) environments: Arc<AllEnvironments>,
     pub(crate) merge_times: MergeTimes,
+    pub(crate) comparisons: ComparisonsInProgress,
 }
 
 impl WhereState {

@@ -14,12 +14,14 @@ pub(super) struct Validation {
     pub(super) commit: CommitId,
     pub(super) request: Option<RequestNumber>,
     pub(super) explanation: String,
+    /// The required checks that have no result, if other checks of the commit have a result.
+    pub(super) missing: Vec<String>,
     /// Set if no results have listed the project.
     pub(super) warning: Option<String>,
 }
 
 /// Of the commits from a position on: the earliest green commit, else the newest red commit, else the next commit that will get a
-/// verdict, else the head.
+/// verdict, else the first commit if it has some of its results, else the head.
 pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<Option<Validation>, LedgerError> {
     let state = verdicts.state;
     let warning = verdicts.warning();
@@ -28,7 +30,8 @@ pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<
         let request = Some(green.verdict.request);
         let explanation = String::new();
         let commit = green.commit;
-        return Ok(Some(Validation { state: StepState::Green, since, commit, request, explanation, warning }));
+        let missing = Vec::new();
+        return Ok(Some(Validation { state: StepState::Green, since, commit, request, explanation, missing, warning }));
     }
     let queue = verdicts.queue()?;
     let red = queue.last_validated.clone().filter(|last| last.position >= from);
@@ -37,6 +40,12 @@ pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<
         if state.position(&request.commit)?.is_some_and(|position| position >= from) {
             candidates.push(request.commit);
         }
+    }
+    // A path filter may have kept a check from running for the change itself.
+    if let Some(own) = state.commit(from)?
+        && state.checks(&own.id)?.is_some()
+    {
+        candidates.push(own.id);
     }
     let Some(commit) = candidates.first().or(queue.head()).cloned() else { return Ok(None) };
     let why = verdicts.why(&commit, None)?;
@@ -49,7 +58,9 @@ pub(super) fn validation(verdicts: &Verdicts<'_>, from: LinePosition) -> Result<
         (_, None) => (StepState::NeverChecked, None),
     };
     let request = why.request.map(|request| request.number);
-    Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence, warning }))
+    let checks = state.checks(&commit)?.filter(|_| why.reason == Reason::WaitingForReport).unwrap_or_default();
+    let missing = checks.missing().map(ToString::to_string).collect();
+    Ok(Some(Validation { state: name, since, commit, request, explanation: why.sentence, missing, warning }))
 }
 
 /// A poll may record a verdict days after its build.

@@ -79,6 +79,9 @@ const PROJECT_COUNT: u8 = 40;
 const DEGREES: u8 = 41;
 const RESULTS: u8 = 42;
 const ANNOUNCED_RED: u8 = 43;
+const MERGE_DESCRIPTION: u8 = 44;
+const MERGED_FROM: u8 = 45;
+const OBJECTIONS: u8 = 46;
 
 pub(super) fn log_entry(index: u64) -> Vec<u8> {
     index.to_be_bytes().to_vec()
@@ -148,6 +151,11 @@ pub(super) fn merges(tenant: &TenantId, start: &str) -> Vec<u8> {
 /// The prefix of the merge commits whose ids begin with these digits.
 pub(super) fn merged_by(tenant: &TenantId, digits: &str) -> Vec<u8> {
     key(tenant, &[&[MERGED_BY], digits.as_bytes()])
+}
+
+/// The prefix of the merged pull requests from a branch whose addresses have this start.
+pub(super) fn merged_from(tenant: &TenantId, branch: &str, start: &str) -> Vec<u8> {
+    key(tenant, &[&[MERGED_FROM], branch.as_bytes(), &[0], start.as_bytes()])
 }
 
 /// The prefix of a tenant's environments, ordered by name.
@@ -236,6 +244,9 @@ pub(super) fn row(tenant: &TenantId, of: &Key) -> Vec<u8> {
         Key::MergedBy(commit, url) => {
             key(tenant, &[&[MERGED_BY], commit.as_str().as_bytes(), &[0], url.as_str().as_bytes()])
         }
+        Key::MergeDescription(url) => key(tenant, &[&[MERGE_DESCRIPTION], url.as_str().as_bytes()]),
+        Key::MergedFrom(branch, url) => merged_from(tenant, branch.as_str(), url.as_str()),
+        Key::Objections(name) => key(tenant, &[&[OBJECTIONS], name.as_str().as_bytes()]),
         Key::Environment(name) => key(tenant, &[&[ENVIRONMENT], name.as_str().as_bytes()]),
         Key::TimedDeployment(name, at, id) => {
             [&timed_deployments(tenant, name)[..], &at.get().to_be_bytes(), &report(*id)].concat()

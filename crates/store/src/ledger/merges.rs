@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{MergeCommit, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{MergeCommit, MergeDescription, PullRequestUrl};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Row, rows};
 
@@ -17,6 +17,31 @@ impl Ledger {
     /// The commit that was reported to have merged a pull request.
     pub fn merge_commit(&self, tenant: &TenantId, url: &PullRequestUrl) -> Result<Option<MergeCommit>, LedgerError> {
         rows::merge(&self.tenant(tenant), url)
+    }
+
+    pub fn merge_description(
+        &self,
+        tenant: &TenantId,
+        url: &PullRequestUrl,
+    ) -> Result<Option<MergeDescription>, LedgerError> {
+        rows::merge_description(&self.tenant(tenant), url)
+    }
+
+    /// The pull requests that have merged the base branch of a pull request since it was merged itself, oldest first.
+    pub fn merges_of_base(
+        &self,
+        tenant: &TenantId,
+        child: &MergeDescription,
+    ) -> Result<Vec<MergeDescription>, LedgerError> {
+        let Some(base) = &child.base else { return Ok(Vec::new()) };
+        let range = KeyRange::prefix(&layout::merged_from(tenant, base.as_str(), child.url.before_number()));
+        let pick = |row| if let Row::MergedFrom(_, url) = row { Some(url) } else { None };
+        let mut later = Vec::new();
+        for url in self.scan_rows(tenant, (range, Direction::Forward), pick) {
+            later.extend(self.merge_description(tenant, &url?)?.filter(|one| one.merged_at >= child.merged_at));
+        }
+        later.sort_by_key(|one| one.merged_at);
+        Ok(later)
     }
 
     /// The reported merge commits whose ids begin with these lower-case digits, each with its pull request.

@@ -155,7 +155,7 @@ fn a_reported_rebase_is_reverted_by_its_number() {
     let (rebased, revert) = (repository.commit("main", "Log in"), repository.commit("main", "Revert #7 (#9)"));
     let history = repository.history();
     assert_eq!(history.merge_of(number(7)), None);
-    let containment = history.follow_pull_request(number(7), vertex(&history, rebased));
+    let containment = history.follow_pull_request(number(7), vertex(&history, rebased), &[]);
     assert_eq!(presences(&history, &containment, [0, rebased, revert]), [Absent, Present, Reverted]);
 }
 
@@ -266,7 +266,9 @@ fn a_number_on_a_branch_of_another_history_is_a_backport_only_with_its_title() {
     // In a shallow clone, each branch has a root of its own.
     let copy = repository.commit("1.x", "Log in (#7) (#9)");
     let history = repository.history();
-    assert_eq!(presences(&history, &follow(&history, 7), [of_imported, of_unmerged, copy]), [Absent, Absent, Present]);
+    let found = [of_imported, of_unmerged, copy].map(|commit| status(&history, &follow(&history, 7), commit));
+    assert_eq!(found.map(|status| status.presence), [Absent, Absent, Present]);
+    assert_eq!(found[2].doubt, Some(Doubt::SharesNumber(vertex(&history, of_imported))));
 }
 
 #[test]

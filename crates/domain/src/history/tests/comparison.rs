@@ -1,7 +1,7 @@
 //! What two commits differ in.
 
 use super::{Repository, id, number, vertex};
-use crate::history::{Changes, Number, ReportedMerges};
+use crate::history::{Changes, Number, ReportedMerge, ReportedMerges};
 use crate::ledger::validation::CommitId;
 
 /// Numbers with their commits.
@@ -12,8 +12,9 @@ impl ReportedMerges for Reported<'_> {
         self.0.iter().find(|(_, merge)| id(*merge) == *commit).map(|(value, _)| number(*value))
     }
 
-    fn commit_of(&self, wanted: Number) -> Option<CommitId> {
-        self.0.iter().find(|(value, _)| *value == wanted.value).map(|(_, merge)| id(*merge))
+    fn merge_of(&self, wanted: Number) -> Option<ReportedMerge> {
+        let (_, merge) = self.0.iter().find(|(value, _)| *value == wanted.value)?;
+        Some(ReportedMerge { commit: id(*merge), title: None })
     }
 }
 

@@ -206,7 +206,7 @@ impl Model {
         for &merge in &self.pull_requests {
             let Some((added @ 1.., 0)) = self.diff(merge) else { continue };
             let containment =
-                history.follow_pull_request(super::number(merge.try_into().unwrap()), vertex(history, merge));
+                history.follow_pull_request(super::number(merge.try_into().unwrap()), vertex(history, merge), &[]);
             let inside = self.brought_in(merge);
             // What a backport has copied is not that backport.
             if members(inside).any(|part| !self.is_merge(part) && !self.changes.contains(&part)) {

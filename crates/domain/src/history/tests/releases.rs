@@ -156,3 +156,23 @@ fn patterns_choose_the_tags_that_are_releases() {
     let history = History::new(repository.read(), &repository.refs, &[], &["deploy-*".to_owned()]);
     assert_eq!(Vec::from_iter(history.releases(&follow(&history, 7)).iter().map(|one| one.tag)), ["deploy-9"]);
 }
+
+#[test]
+fn every_package_of_a_monorepo_has_its_release_also_on_one_commit() {
+    let tags = ["ant@1.1.0", "bee@1.1.0", "cat@1.1.0", "dog@1.1.0", "eel@1.1.0", "fox@1.1.0", "zoo@1.1.0"];
+    assert_eq!(shown(&released_as(&[&tags])), tags);
+}
+
+#[test]
+fn a_fix_that_is_merged_forward_is_shown_in_each_line_that_was_released_without_it() {
+    let mut repository = Repository::new();
+    repository.branch("v1", 0);
+    let without = repository.commit("main", "Add a wish list");
+    let fix = repository.commit("v1", "Escape the name (#7)");
+    let forward = repository.merge("main", &[fix], "Merge branch v1");
+    let later = repository.commit("main", "Release");
+    for (tag, commit) in [("v2.0.0", without), ("v1.0.1", fix), ("v2.0.1", forward), ("v2.1.0", later)] {
+        repository.tag(tag, commit);
+    }
+    assert_eq!(shown(&repository), ["v1.0.1", "v2.0.1"]);
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use super::directive::{BranchName, DirectiveId, Title};
-use super::pull_request::{PullRequestState, Report};
+use super::pull_request::{MergeDescription, PullRequestState, Report};
 use super::pull_request_url::{NotAPullRequest, PullRequestUrl};
 use super::repository::RepositoryId;
 use crate::digester::Digester;
@@ -31,6 +31,8 @@ pub enum Command {
     RecordPullRequest(Report),
     /// Reports the commit that has merged any pull request. A later report corrects an earlier one.
     RecordMerge { url: PullRequestUrl, commit: CommitId },
+    /// Records the title and the branches of a merged pull request. The latest description counts.
+    DescribeMerge(MergeDescription),
 }
 
 /// The editable fields of a directive.
@@ -113,7 +115,7 @@ impl WriteDraft {
         Ok(Patch {
             title: parsed("title", self.title, Title::parse)?,
             goal,
-            pull_request: parsed("pr_url", self.pr_url, |url| PullRequestUrl::parse(&url))?,
+            pull_request: parsed("pr_url", self.pr_url, |url| PullRequestUrl::parse_typed(&url))?,
             branch: parsed("pr_branch", self.pr_branch, BranchName::parse)?,
         })
     }
@@ -146,7 +148,8 @@ impl Command {
             Self::Retire { .. }
             | Self::ReportPullRequest { .. }
             | Self::RecordPullRequest(_)
-            | Self::RecordMerge { .. } => None,
+            | Self::RecordMerge { .. }
+            | Self::DescribeMerge(_) => None,
         }
     }
 
@@ -179,6 +182,10 @@ impl Command {
             Self::ReportPullRequest { url, state } => add_report(&mut digester, url, *state),
             Self::RecordMerge { url, commit } => {
                 ["merge", url.as_str(), commit.as_str()].iter().for_each(|text| digester.text(text));
+            }
+            // Only forges describe merges, and each of their commands has a random id.
+            Self::DescribeMerge(description) => {
+                ["describe", description.url.as_str()].iter().for_each(|text| digester.text(text));
             }
             Self::RecordPullRequest(Report { url, state, updated_at, repository }) => {
                 // A client may retry a `ReportPullRequest` after an upgrade, so the digests have to match.

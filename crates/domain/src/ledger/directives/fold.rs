@@ -2,7 +2,7 @@
 
 use super::Event;
 use super::directive::{Directive, Revision};
-use super::pull_request::{MergeCommit, PullRequest, PullRequestState, Report};
+use super::pull_request::{MergeCommit, MergeDescription, PullRequest, PullRequestState, Report};
 use super::pull_request_url::PullRequestUrl;
 use super::repository::Repository;
 use crate::ledger::event;
@@ -39,6 +39,13 @@ pub(in crate::ledger) fn fold<State: Rows>(
                 rows::merge(state, url)?.map(|before| RowChange::Remove(Key::MergedBy(before.commit, before.url)));
             let rows = [Row::MergedBy(commit.clone(), url.clone()), Row::Merge(merge)];
             corrected.into_iter().chain(rows.map(RowChange::Put)).collect()
+        }
+        Event::MergeDescribed(description) => {
+            let entry = |of: &MergeDescription| Some(Row::MergedFrom(of.head.clone()?, of.url.clone()));
+            let before = rows::merge_description(state, &description.url)?.as_ref().and_then(entry);
+            let corrected = before.filter(|before| Some(before) != entry(description).as_ref());
+            let rows = entry(description).into_iter().chain([Row::MergeDescription(description.clone())]);
+            corrected.map(|row| RowChange::Remove(row.key())).into_iter().chain(rows.map(RowChange::Put)).collect()
         }
         Event::PullRequestSeen { report, is_other_state, forgets_oldest } => {
             let (known, mut changes) = match rows::pull_request(state, &report.url)? {

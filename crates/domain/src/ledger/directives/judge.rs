@@ -69,6 +69,10 @@ pub(in crate::ledger) fn judge<State: Rows>(
             Some(known) if known.commit == *commit => Ruling::AlreadyDone(known.reported_by),
             _ => happened(Event::MergeReported { url: url.clone(), commit: commit.clone() }),
         }),
+        Command::DescribeMerge(description) => Ok(match rows::merge_description(state, &description.url)? {
+            Some(known) if known == *description => Ruling::AlreadyDone(rows::stream_head(state)?.last),
+            _ => happened(Event::MergeDescribed(description.clone())),
+        }),
     }
 }
 

@@ -12,7 +12,7 @@ use super::directive::DirectiveId;
 use super::pull_request_url::PullRequestUrl;
 use super::repository::RepositoryId;
 use crate::ledger::numbers::{RevisionNumber, Sequence};
-use crate::ledger::validation::CommitId;
+use crate::ledger::validation::{CommitId, Label};
 use crate::timestamp::UnixNanos;
 
 /// The most directives that are frozen for one pull request: each is in its row.
@@ -88,6 +88,20 @@ pub struct MergeCommit {
     pub reported_by: Sequence,
     /// The time of that event.
     pub reported_at: UnixNanos,
+}
+
+/// What a forge says of a merged pull request, beside its merge commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MergeDescription {
+    pub url: PullRequestUrl,
+    pub merged_at: UnixNanos,
+    pub title: Option<Label>,
+    /// The branch that it was merged into.
+    pub base: Option<Label>,
+    /// The branch that it came from; `None` for a branch of a fork.
+    pub head: Option<Label>,
+    /// The last commit of that branch.
+    pub head_commit: Option<CommitId>,
 }
 
 /// A report about a pull request, from a forge or a client.

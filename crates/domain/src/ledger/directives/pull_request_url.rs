@@ -50,6 +50,25 @@ impl PullRequestUrl {
         if again == url { Ok(url) } else { Err(NotAPullRequest::OtherPage) }
     }
 
+    /// Reads what a client has sent. Scripts append to the URL of a clone, so `…/web.git/pull/7` means `…/web/pull/7`.
+    ///
+    /// [`PullRequestUrl::parse`] cannot do that: it also reads stored events, which may have such a URL.
+    pub fn parse_typed(text: &str) -> Result<Self, NotAPullRequest> {
+        let url = Self::parse(text)?;
+        let is_before_number = |part: &str| part == "-" || BEFORE_NUMBER.contains(&part);
+        match url.0[url.forge().len()..].rsplit_once(".git/") {
+            Some((path, rest)) if rest.split('/').next().is_some_and(is_before_number) => {
+                Self::parse(&format!("{}{path}/{rest}", url.forge()))
+            }
+            _ => Ok(url),
+        }
+    }
+
+    /// What the URLs of all pull requests of its repository begin with, as `https://github.com/acme/web/pull/`.
+    pub fn before_number(&self) -> &str {
+        self.0.trim_end_matches(|letter: char| letter.is_ascii_digit())
+    }
+
     fn read(text: &str) -> Result<Self, NotAPullRequest> {
         let text = text.trim();
         if text.len() > URL_BYTES_MAX {
@@ -220,5 +239,17 @@ mod tests {
         assert_eq!(refused("https://github.com/acme/the web/pull/7"), NotAPullRequest::Blank);
         assert_eq!(refused("https://github.com/acme/web/compare/main...x"), NotAPullRequest::OtherPage);
         assert_eq!(refused(&format!("https://a/{}", "b".repeat(2_048))), NotAPullRequest::TooLong(2_058));
+    }
+
+    #[test]
+    fn the_suffix_of_a_clone_is_dropped_from_what_a_client_sends_and_kept_in_stored_events() {
+        for page in ["pull/7", "-/merge_requests/7"] {
+            let text = format!("https://git.example/acme/web.git/{page}");
+            assert_eq!(PullRequestUrl::parse_typed(&text).unwrap().as_str(), text.replace(".git/", "/"));
+            assert_eq!(PullRequestUrl::parse(&text).unwrap().as_str(), text);
+        }
+        for text in ["https://acme.git/pull/7", "https://git.example/acme.git/web/pull/7"] {
+            assert_eq!(PullRequestUrl::parse_typed(text).unwrap().as_str(), text);
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The commands of environments.
 
 use super::environment::{EnvironmentName, EnvironmentUrl};
+use super::objections::Objections;
 use super::timing::{ReportId, Source, Timing};
 use crate::digester::Digester;
 use crate::ledger::numbers::Expected;
@@ -25,6 +26,8 @@ pub enum Command {
         /// Whether the time of the deletion is kept for late reports. That needs all members to know such reports.
         keeps_time: bool,
     },
+    /// Adds objections to those of the environment, which need not exist yet.
+    Object(Box<Objections>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,10 +49,18 @@ impl Command {
         self
     }
 
+    /// The environment, and the version that it must have.
+    pub fn precondition(&self) -> (&EnvironmentName, &Expected) {
+        match self {
+            Self::Deploy { name, expected, .. } | Self::Delete { name, expected, .. } => (name, expected),
+            Self::Object(objections) => (&objections.name, &Expected::Unsaid),
+        }
+    }
+
     /// Covers only what the sender has chosen, so a retry at another time or node has the same one.
     pub(in crate::ledger) fn digest(&self) -> u128 {
         let mut digester = Digester::new("plimsoll environments command 1");
-        let (Self::Deploy { name, expected, .. } | Self::Delete { name, expected, .. }) = self;
+        let (name, expected) = self.precondition();
         digester.text(name.as_str());
         expected.add_to(&mut digester);
         if let Self::Deploy { target, url, .. } = self {
@@ -70,6 +81,7 @@ impl Command {
             // A subject, the name of a package, and ids: of the report, and of what runs afterwards.
             Self::Deploy { url, .. } => 2 * (1_024 + url.as_ref().map_or(0, |url| url.as_str().len())),
             Self::Delete { .. } => 0,
+            Self::Object(_) => 2 * 1_024,
         }
     }
 }

@@ -28,6 +28,7 @@ pub(in crate::ledger) fn fold<State: Rows>(
             changes.extend(deployment.report.map(known));
             (name, environment.as_ref(), changes)
         }
+        Event::Objected(objections) => return Ok(vec![RowChange::Put(Row::Objections((**objections).clone()))]),
         Event::Deleted(name, at) => {
             let mut changes = vec![RowChange::Remove(Key::Environment(name.clone()))];
             if let Some(at) = *at {

@@ -2,6 +2,7 @@
 
 use super::command::{Command, Target};
 use super::environment::{DeployedPackage, Deployment, Environment};
+use super::objections::Objections;
 use super::retained_packages::retained;
 use super::timeline::{Effect, Timeline};
 use super::timing::{ReportId, Source};
@@ -19,7 +20,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
     sequence: Sequence,
     origin: &Origin,
 ) -> Result<Ruling, State::Error> {
-    let (Command::Deploy { name, expected, .. } | Command::Delete { name, expected, .. }) = command;
+    let (name, expected) = command.precondition();
     let stored = rows::environment(state, name)?;
     let before = stored.as_ref();
     let epochs = rows::epochs(state)?;
@@ -32,6 +33,7 @@ pub(in crate::ledger) fn judge<State: Rows>(
     let now = timeline.as_ref().map_or(origin.created_at, |timeline| timeline.next_time(origin.created_at));
     let (target, url, timing) = match command {
         Command::Deploy { target, url, timing, .. } => (target, url.clone(), timing),
+        Command::Object(objections) => return objected(state, objections),
         Command::Delete { .. } if before.is_none() => return Ok(Ruling::Refused(Refusal::NotThere)),
         Command::Delete { keeps_time, .. } => {
             return Ok(event(Event::Deleted(name.clone(), (*keeps_time || timeline.is_some()).then_some(now))));
@@ -69,6 +71,16 @@ pub(in crate::ledger) fn judge<State: Rows>(
 
 const fn event(event: Event) -> Ruling {
     Ruling::Event(EventBody::Environments(event))
+}
+
+fn objected<State: Rows>(state: &State, new: &Objections) -> Result<Ruling, State::Error> {
+    let known = rows::objections(state, &new.name)?.unwrap_or_else(|| Objections::none(new.name.clone()));
+    let all = known.clone().with(new.clone());
+    Ok(if all == known {
+        Ruling::AlreadyDone(rows::stream_head(state)?.last)
+    } else {
+        event(Event::Objected(Box::new(all)))
+    })
 }
 
 /// The environment after a report without a time, which replaces what ran.

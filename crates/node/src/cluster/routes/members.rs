@@ -25,7 +25,7 @@ use crate::http::response::json;
 
 /// Show the cluster
 ///
-/// The state of this node, and of all other members as this node sees them.
+/// The state of this node, and of all other members as this node sees them. Of the sources, it has those of the caller's tenant.
 #[utoipa::path(
     get,
     path = "/cluster",
@@ -35,9 +35,11 @@ use crate::http::response::json;
 pub(super) async fn get_cluster(
     app: App,
     State(overview): State<Arc<Overview>>,
-    _: Operator,
+    Operator(tenant): Operator,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
+    let mut sources = overview.reports.sources.status(app.ledger.as_ref());
+    sources.retain(|source| source.tenant == tenant.as_str());
     let facts = app.projections.fingerprint()?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
@@ -58,8 +60,8 @@ pub(super) async fn get_cluster(
             .map(|ledger| ledger_status(ledger, &overview.settings.github_tenants))
             .transpose()?,
         members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
-        sources: overview.reports.sources.status(app.ledger.as_ref()),
-        backlog: overview.reports.backlog.status(),
+        sources,
+        backlog: overview.reports.backlog.status(Some(&tenant)),
     };
     Ok(json(&status))
 }

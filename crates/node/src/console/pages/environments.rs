@@ -3,7 +3,8 @@
 use http::StatusCode;
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{
-    Evidence, RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutPresence,
+    Evidence, RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutPresence, StepKind,
+    StepState, Whereabouts,
 };
 
 use super::{cards, steps, whereabouts};
@@ -33,6 +34,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let Some(first) = list.items.first() else { return Ok(empty()) };
     let latest = Url::new("/rollout/changes").with_some("repository", repository.as_ref()).with("limit", ROWS);
     let changes: RolloutChangeList = context.api.get(latest).await?;
+    let red_head = red_head(context, repository.as_deref(), &changes).await?;
     let columns = list.items.iter().filter(|one| one.runs.is_some() && one.repository == first.repository).collect();
     let matrix = Matrix { columns, rows: &changes.items };
     let cards = cards::list(context, &list.items);
@@ -48,6 +50,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         header.head {
             h1 { bdi { (repository.as_deref().unwrap_or(TITLE)) } }
             p.lead { (matrix.summary(context)) }
+            @if let Some(red_head) = red_head { (red_head) }
         }
         @if matrix.is_dense() { (matrix.table(context)) section { (cards) } } @else { (cards) (matrix.table(context)) }
         @if list.total > list.items.len() as u64 {
@@ -55,6 +58,23 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         }
     };
     Ok(Page::new(TITLE, main))
+}
+
+/// Says that the head of the branch is red. The table cannot always show that: a revert has no row of its own.
+async fn red_head(context: &Context, repository: Option<&str>, changes: &RolloutChangeList) -> Read<Option<Markup>> {
+    let Some(RolloutChange { branch, .. }) = changes.items.iter().find(|change| change.validation.is_some()) else {
+        return Ok(None);
+    };
+    let head = repository.map_or_else(|| branch.clone(), |repository| format!("{repository}@{branch}"));
+    let Some(found): Option<Whereabouts> = context.api.find(Url::new("/where").with("of", &head)).await? else {
+        return Ok(None);
+    };
+    let is_red = found.steps.iter().any(|step| (step.kind(), step.state()) == (StepKind::Validated, StepState::Red));
+    Ok(is_red.then(|| {
+        html! {
+            p.bad { "The head of " bdi { (branch) } " is red: " (parts::link(&links::whereabouts(&head), found.title.as_deref().unwrap_or(&found.of))) }
+        }
+    }))
 }
 
 fn empty() -> Page {

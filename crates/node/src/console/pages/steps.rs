@@ -152,6 +152,7 @@ fn merge(found: &Whereabouts, step: &WhereStep) -> Markup {
                 @if step.state() == StepState::Reverted { "Reverted by " }
                 code { (format!("{commit:.7}")) } " " (parts::copy(commit, &format!("commit {commit:.7}")))
                 " on " @if is_queue { (parts::link(&links::queue(name), name)) } @else { bdi { (name) } }
+                @if let Some(reason) = &step.reason { ", " bdi { (reason) } }
                 @match step.evidence.as_ref().filter(|evidence| evidence.kind() == EvidenceKind::Revert) {
                     // The row begins with what the evidence says.
                     Some(revert) => {

@@ -29,7 +29,7 @@ use crate::http::response::json;
 pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request) -> Result<Response, ApiError> {
     let report: PutPullRequestState = writing.receive_json(request).await?;
 
-    let url = PullRequestUrl::parse(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
+    let url = PullRequestUrl::parse_typed(&report.pr_url).map_err(|rule| invalid("pr_url", rule))?;
     let state: PullRequestState = report.pr_state.parse().map_err(|rule| invalid("pr_state", rule))?;
     let merge_commit = report.merge_commit.as_deref().map(|commit| merge_commit(commit, state)).transpose()?;
     let known = PutPullRequestState {

@@ -1,13 +1,13 @@
 //! Gitea's pull requests.
 
-use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
-use crate::forges::report::PullRequest;
+use crate::forges::report::{PullRequest, description};
 
 /// Gitea has no entity tags, so it builds the first page anew for each poll. That is why pages are small.
 const CHANGES: &str = "/pulls?state=all&sort=recentupdate&page=1&limit=20";
@@ -30,17 +30,45 @@ pub(super) struct Pull {
     merged: bool,
     merge_commit_sha: Option<String>,
     updated_at: String,
+    merged_at: Option<String>,
+    title: Option<String>,
+    base: Option<Branch>,
+    head: Option<Branch>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Branch {
+    /// Its name. Unlike `ref`, it stays when the branch is deleted.
+    label: Option<String>,
+    sha: Option<String>,
+    repo_id: Option<i64>,
 }
 
 impl Pull {
+    fn description(&self, url: &PullRequestUrl) -> Option<MergeDescription> {
+        let merged_at = UnixNanos::from_rfc3339(self.merged_at.as_deref().filter(|_| self.merged)?)?;
+        let base = self.base.as_ref();
+        let head = self.head.as_ref().filter(|head| base.is_some_and(|base| base.repo_id == head.repo_id));
+        let (base, head_commit) =
+            (base.and_then(|base| base.label.as_deref()), head.and_then(|head| head.sha.as_deref()));
+        description(
+            url,
+            merged_at,
+            [self.title.as_deref(), base, head.and_then(|head| head.label.as_deref()), head_commit],
+        )
+    }
+
     pub(super) fn report(&self) -> Option<PullRequest> {
         let state = match self.state.as_str() {
             _ if self.merged => PullRequestState::Merged,
             "open" => PullRequestState::Open,
             _ => PullRequestState::Closed,
         };
+        let url = PullRequestUrl::parse(&self.html_url).ok()?;
         Some(PullRequest {
-            url: PullRequestUrl::parse(&self.html_url).ok()?,
+            description: self.description(&url),
+            may_be_rebased: false,
+            url,
             state,
             updated_at: UnixNanos::from_rfc3339(&self.updated_at)?,
             merge_commit: self

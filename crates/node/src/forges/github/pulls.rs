@@ -1,13 +1,13 @@
 //! Pull requests as GitHub lists them.
 
-use plimsoll_domain::ledger::directives::{PullRequestState, PullRequestUrl, RepositoryId};
+use plimsoll_domain::ledger::directives::{MergeDescription, PullRequestState, PullRequestUrl, RepositoryId};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
-use crate::forges::report::PullRequest;
+use crate::forges::report::{PullRequest, description};
 
 /// The list of all pull requests, the latest change first.
 pub(super) const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";
@@ -19,29 +19,55 @@ pub(super) struct Listed {
     #[serde(default)]
     html_url: String,
     state: String,
-    merged_at: Option<String>,
     /// Before the merge, this is a test merge.
     #[serde(default)]
     merge_commit_sha: Option<String>,
     updated_at: String,
-    #[serde(default)]
-    base: Option<Base>,
+    #[serde(flatten)]
+    details: Details,
 }
 
-/// The target of a pull request.
+/// What lists and deliveries say of a pull request beside its state.
 #[derive(Debug, Clone, Deserialize)]
-struct Base {
+pub(super) struct Details {
+    merged_at: Option<String>,
+    title: Option<String>,
+    base: Option<Branch>,
+    head: Option<Branch>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Branch {
+    r#ref: Option<String>,
+    sha: Option<String>,
+    /// `None` for a fork that was deleted.
     repo: Option<ListedRepository>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize)]
 struct ListedRepository {
     id: u64,
 }
 
+impl Details {
+    /// `None` unless it is merged.
+    pub(super) fn description(&self, url: &PullRequestUrl) -> Option<MergeDescription> {
+        let merged_at = UnixNanos::from_rfc3339(self.merged_at.as_deref()?)?;
+        let base = self.base.as_ref();
+        let head = self.head.as_ref().filter(|head| base.is_some_and(|base| base.repo == head.repo));
+        let (base, head_commit) =
+            (base.and_then(|base| base.r#ref.as_deref()), head.and_then(|head| head.sha.as_deref()));
+        description(
+            url,
+            merged_at,
+            [self.title.as_deref(), base, head.and_then(|head| head.r#ref.as_deref()), head_commit],
+        )
+    }
+}
+
 impl Listed {
     pub(super) fn state(&self) -> PullRequestState {
-        match (self.state.as_str(), &self.merged_at) {
+        match (self.state.as_str(), &self.details.merged_at) {
             ("open", _) => PullRequestState::Open,
             (_, Some(_)) => PullRequestState::Merged,
             (_, None) => PullRequestState::Closed,
@@ -49,7 +75,7 @@ impl Listed {
     }
 
     fn repository(&self) -> Option<RepositoryId> {
-        RepositoryId::parse(self.base.as_ref()?.repo.as_ref()?.id)
+        RepositoryId::parse(self.details.base.as_ref()?.repo.as_ref()?.id)
     }
 
     fn merge_commit(&self) -> Option<CommitId> {
@@ -63,6 +89,8 @@ impl Listed {
     /// The report for the URL that directives use. It names the repository, which may have taken over that URL from another one.
     pub(super) fn report_as(&self, url: PullRequestUrl) -> Option<PullRequest> {
         Some(PullRequest {
+            description: self.details.description(&url),
+            may_be_rebased: false,
             url,
             state: self.state(),
             updated_at: self.updated_at()?,

@@ -75,20 +75,17 @@ impl RepositoryPoll {
         self.confirmed.retain(|number| unseen.contains(number));
 
         let changes = self.read_changes(listing, recorder, &mut unseen).await;
-        if matches!(changes, Err(TopicError::Forge(PollError::Absent | PollError::Rejected(_)))) {
+        if matches!(changes, Err(TopicError::Forge(PollError::Absent(_) | PollError::Rejected(_)))) {
             // Another repository may have the configured name by now.
             listing.forget_rename();
         }
         changes?;
 
         for number in &unseen - &self.confirmed {
-            if !listing.client.has_plenty().await {
-                break;
-            }
             match listing.fetch(&format!("/pulls/{number}"), None).await {
                 Ok(Some(page)) => self.record(recorder, &[page.content], &mut unseen).await?,
                 // The repository exists, but the pull request does not: its URL was mistyped.
-                Ok(None) | Err(PollError::Absent | PollError::Rejected(_)) => _ = self.confirmed.insert(number),
+                Ok(None) | Err(PollError::Absent(_) | PollError::Rejected(_)) => _ = self.confirmed.insert(number),
                 Err(error) => return Err(error.into()),
             }
         }

@@ -4,17 +4,19 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{try_join_all, try_join3};
 use http::{HeaderMap, StatusCode};
 use plimsoll_domain::ledger::{CommandId, IdempotencyKey};
 use serde::Deserialize;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::checks::{CheckRunEvent, WorkflowRunEvent};
+use super::checks::{CheckRunEvent, of_one_bearer};
 use super::delivery::GithubDelivery;
 use super::deployments::DeploymentStatusEvent;
+use super::pulls::Details;
 use super::webhook_reports;
+use super::workflow_runs::WorkflowRunEvent;
 use crate::forge_api::forge::Forge;
 use crate::forges::commit_status::StatusEvent;
 use crate::forges::report::Report;
@@ -79,16 +81,21 @@ struct PushEvent {
     deleted: bool,
 }
 
+#[derive(Deserialize)]
+struct PullRequestEvent {
+    pull_request: Details,
+}
+
 async fn receive(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Result<(), ApiError> {
     let report = match event_name(headers, "x-github-event")? {
-        "pull_request" => return receive_pull_request(webhook, headers, &from_json(body)?).await,
+        "pull_request" => return receive_pull_request(webhook, headers, body).await,
         "push" => {
             let push: PushEvent = from_json(body)?;
             Some(Report::Push { moved: (!push.deleted).then_some(push.r#ref) })
         }
         "workflow_run" => from_json::<WorkflowRunEvent>(body)?.workflow_run.report().map(Report::Check),
-        "check_run" => from_json::<CheckRunEvent>(body)?.report().map(Report::Check),
-        "status" => from_json::<StatusEvent>(body)?.report().map(Report::Check),
+        "check_run" => from_json::<CheckRunEvent>(body)?.report().map(of_one_bearer),
+        "status" => from_json::<StatusEvent>(body)?.report().map(of_one_bearer),
         "deployment_status" => from_json::<DeploymentStatusEvent>(body)?.report().map(Report::Deployment),
         _ => None,
     };
@@ -97,18 +104,20 @@ async fn receive(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Res
 }
 
 /// Beyond the rule for all forges, this follows renamed repositories, and records states before a directive names the pull request.
-async fn receive_pull_request(
-    webhook: &Webhook<'_>,
-    headers: &HeaderMap,
-    delivery: &GithubDelivery,
-) -> Result<(), ApiError> {
+async fn receive_pull_request(webhook: &Webhook<'_>, headers: &HeaderMap, body: &[u8]) -> Result<(), ApiError> {
+    let delivery: GithubDelivery = from_json(body)?;
     let Some(report) = delivery.report()? else { return Ok(()) };
     let recorder = webhook.recorder()?;
     let (ledger, tenant) = (recorder.ledger, recorder.tenant);
     let reports = webhook_reports::reports(ledger.ledger(), tenant, &report, delivery.is_of_state())?;
-    let mut merges = Vec::new();
+    let (mut merges, mut descriptions) = (Vec::new(), Vec::new());
     if let Some(commit) = delivery.merge_commit() {
         let urls = webhook_reports::merged_urls(ledger.ledger(), tenant, &report)?;
+        // The description is an extra, so a body in which it cannot be read is not refused.
+        if let Ok(PullRequestEvent { pull_request }) = from_json(body) {
+            descriptions
+                .extend(urls.iter().filter_map(|url| Some(recorder.description(pull_request.description(url)?))));
+        }
         merges.extend(urls.into_iter().map(|url| recorder.merge(url, commit.clone())));
     }
     if reports.is_empty() && merges.is_empty() {
@@ -119,7 +128,7 @@ async fn receive_pull_request(
         let key = delivery_key(headers).filter(|_| told.url == report.url);
         recorder.state(key.map_or_else(|| ledger.draw_command_id(), CommandId::Given), told, news)
     });
-    try_join(try_join_all(states), try_join_all(merges)).await?;
+    try_join3(try_join_all(states), try_join_all(merges), try_join_all(descriptions)).await?;
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! The poller, over a GitHub and a ledger in memory and simulated time; and once over a real socket.
 
 mod github;
-mod ledger;
+pub(crate) mod ledger;
 mod sharing;
 mod upgrading;
 
@@ -222,15 +222,15 @@ async fn polling_corrects_a_wrongly_reported_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rate_limited_token_pauses_until_the_limit_resets() {
+async fn polling_leaves_half_of_the_rate_limit_to_the_owner_until_it_resets() {
     let (github, ledger) = begin().await;
-    github.world().limit = 2;
+    github.world().limit = 4;
     for repository in ["acme/api", "acme/cli", "acme/web"] {
         github.set(&format!("/repos/{repository}"), 1, "merged", 0);
         ledger.name(repository, [1]).await;
     }
     first_look(&github, &ledger).await;
-    assert_eq!(github.take_asked().len(), 2, "the answers tell that none is left");
+    assert_eq!(github.take_asked().len(), 2, "the answers tell that half is left");
     seconds(3_590).await;
     assert_eq!(github.take_asked(), asked(&[]));
     assert_eq!(ledger.state("acme/web", 1), PullRequestState::Open);

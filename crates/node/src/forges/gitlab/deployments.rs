@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::time;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::{Listing, filter};
-use crate::forges::report::Deployment;
+use crate::forges::report::{Deployment, Outcome};
 
 /// GitLab wants this order together with both filters. With a fixed time, the URL and so its entity tag stay the same.
 const SUCCESSES: &str =
@@ -68,6 +68,8 @@ impl Listed {
             environment: self.environment.name,
             commit: CommitId::parse(&self.sha).ok()?,
             url: self.environment.external_url,
+            outcome: Outcome::Succeeded,
+            maker: None,
         })
     }
 }
@@ -95,6 +97,8 @@ impl DeploymentEvent {
             environment: self.environment,
             commit: CommitId::parse(self.commit_url?.rsplit('/').next()?).ok()?,
             url: self.environment_external_url,
+            outcome: Outcome::Succeeded,
+            maker: None,
         })
     }
 }

@@ -15,9 +15,17 @@ pub(crate) async fn list(listing: &mut Listing, commit: &CommitId) -> Result<Vec
     let mut listed: Vec<Pipeline> = listing.all(&format!("/pipelines?sha={commit}&source=push&per_page=100")).await?;
     listed.retain(|pipeline| pipeline.colour().is_some());
     let mut found = Vec::new();
-    for Pipeline { id, .. } in listed {
+    for Pipeline { id, updated_at, .. } in listed {
+        let (name, changed_at) = (format!("pipeline {id}"), updated_at.as_deref().and_then(time::parse));
         // The list has neither `finished_at` nor `tag`.
-        found.extend(listing.one::<Pipeline>(&format!("/pipelines/{id}")).await?.report());
+        let pipeline: Pipeline = match changed_at.and_then(|at| listing.recall(&name, at)) {
+            Some(known) => known,
+            None => listing.one(&format!("/pipelines/{id}")).await?,
+        };
+        found.extend(pipeline.report());
+        if let Some(changed_at) = changed_at {
+            listing.remember(name, changed_at, pipeline);
+        }
     }
     Ok(found)
 }
@@ -31,6 +39,7 @@ pub(super) struct Pipeline {
     tag: bool,
     source: Option<String>,
     status: String,
+    updated_at: Option<String>,
     finished_at: Option<String>,
     /// The name in listings.
     web_url: Option<String>,
@@ -50,7 +59,12 @@ impl Pipeline {
             id: self.id,
             link: link(self.web_url.as_deref().or(self.url.as_deref())),
         };
-        Some(Check { commit: CommitId::parse(&self.sha).ok()?, branch: Some(self.r#ref.clone()), result })
+        Some(Check {
+            commit: CommitId::parse(&self.sha).ok()?,
+            branch: Some(self.r#ref.clone()),
+            result,
+            needs_listing: false,
+        })
     }
 
     fn colour(&self) -> Option<Colour> {

@@ -2,7 +2,7 @@
 
 use plimsoll_domain::timestamp::UnixNanos;
 
-const SECOND_NANOS: u64 = 1_000_000_000;
+pub(super) const SECOND_NANOS: u64 = 1_000_000_000;
 
 /// Reads a time in whole seconds. Listings have milliseconds and webhooks do not, and both must report the same.
 pub(super) fn parse(text: &str) -> Option<UnixNanos> {

@@ -48,13 +48,13 @@ impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for TenantReader {
     }
 }
 
-/// A caller with the scope `admin`.
-pub(crate) struct Operator;
+/// A caller with the scope `admin`, and its tenant.
+pub(crate) struct Operator(pub(crate) TenantId);
 
 impl<Product: Send + Sync> FromRequestParts<Mounted<Product>> for Operator {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, Mounted { app, .. }: &Mounted<Product>) -> Result<Self, ApiError> {
-        app.authorize(&head.headers, Scope::Admin).map(|_| Self)
+        app.authorize(&head.headers, Scope::Admin).map(|caller| Self(caller.tenant))
     }
 }

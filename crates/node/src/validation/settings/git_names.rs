@@ -1,6 +1,7 @@
 //! The rules for the names of repositories, refs and workflows. They become arguments of git, and parts of URLs.
 
 use plimsoll_domain::whereabouts::RepositoryName;
+use plimsoll_scm::check_location;
 
 /// Git stores a ref as a file, and file names have this limit.
 const REF_BYTES_MAX: usize = 255;
@@ -23,7 +24,9 @@ pub(crate) fn location(text: &str) -> Result<String, String> {
         let rule = "must not contain credentials: remove the user name and the @, and put a password or token into git_token_file";
         return Err(rule.to_owned());
     }
-    Ok(text.to_owned())
+    let rule =
+        "must be a path, `user@host:path`, or a URL with a host that begins with https://, ssh://, http:// or git://";
+    check_location(text, false).map(|()| text.to_owned()).map_err(|_| rule.to_owned())
 }
 
 /// Only ssh may have a user name, because other user names are often tokens.

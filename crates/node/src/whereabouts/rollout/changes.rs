@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use plimsoll_domain::history::{Change, Containment, Presence, Vertex};
+use plimsoll_domain::history::{Change, Presence, Vertex};
+use plimsoll_domain::ledger::environments::Objections;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence};
 use tokio::task::yield_now;
@@ -18,7 +19,7 @@ use crate::http::ledger::Reading;
 use crate::repositories::followed::{Followed, View};
 use crate::whereabouts::answer_builder::stale;
 use crate::whereabouts::comparison::Comparer;
-use crate::whereabouts::explanation::{doubt, evidence};
+use crate::whereabouts::explanation::{doubt, evidence, objection};
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
 
@@ -57,11 +58,16 @@ pub(crate) async fn list_rollout_changes(
         let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
         let sides = Sides { comparer: &comparer, environments: &environments };
         let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
-        let mut latest = comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await?;
-        latest.retain(|change| matches(history.summary(change.commit)));
-        for change in latest.into_iter().take(filter.limit() - items.len()) {
-            let containment = change.follow(history);
-            items.push(describe(&comparer, &trunk, &linked, change, &containment).await?);
+        let objected = sides.objections_to(&linked)?;
+        for change in comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await? {
+            let title = comparer.title_of(ledger, change)?;
+            if !matches(&title) {
+                continue;
+            }
+            items.push(describe(&comparer, &trunk, (&linked, &objected), change, title).await?);
+            if items.len() == filter.limit() {
+                break;
+            }
             yield_now().await;
         }
         if items.len() == filter.limit() {
@@ -98,25 +104,28 @@ impl<'a> Trunk<'a> {
 async fn describe(
     comparer: &Comparer,
     trunk: &Trunk<'_>,
-    environments: &[Side],
+    (environments, objected): (&[Side], &[(&Side, Objections)]),
     change: Change,
-    containment: &Containment,
+    title: String,
 ) -> Result<RolloutChange, LedgerError> {
     let history = &comparer.history;
+    let containment = change.follow(history);
     let validation = comparer.validation(change.commit).await?;
     let running = environments.iter().filter_map(|environment| {
         let status = containment.at(environment.commit);
+        let objections = objected.iter().find(|(side, _)| side.name == environment.name);
+        let objection = objections.and_then(|(side, all)| objection(history, all, &containment, side.commit));
         (status.presence == Presence::Present).then(|| RolloutPresence {
             environment: environment.name.clone(),
             evidence: evidence(history, change.commit, status),
-            doubt: doubt(history, status),
+            doubt: doubt(history, status).or(objection),
         })
     });
     let at_head = containment.at(trunk.head);
     Ok(RolloutChange {
         of: comparer.name_of(change),
         label: change.number.map_or_else(|| history.id(change.commit).short().to_owned(), |number| number.to_string()),
-        title: history.summary(change.commit).to_owned(),
+        title,
         branch: trunk.name.to_owned(),
         at: history.committed_at(change.commit).to_text(),
         validation: validation.map(|state| state.to_string()),

@@ -117,7 +117,7 @@ impl<'a> Oracle<'a> {
                 EventBody::Announcements(_)
                 | EventBody::EpochBegun { .. }
                 | EventBody::FoundDone { .. }
-                | EventBody::Environments(environments::Event::Reported(..)) => {}
+                | EventBody::Environments(environments::Event::Reported(..) | environments::Event::Objected(_)) => {}
             }
         }
         let start = Position { sequence: 0, ..history.projections.position() };

@@ -72,7 +72,8 @@ pub struct WhereStep {
     /// The same in a few words, for people.
     #[schema(example = "4f1c2e9 on web/main")]
     pub message: String,
-    /// Why the environment does not run the change: `message` without the name.
+    /// Why the environment does not run the change: `message` without the name. In a step `merged`: how the commit was found, if it
+    /// is not the merge of the pull request itself, such as `with #1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The number of the directive's revision.

@@ -8,10 +8,10 @@ use std::borrow::Cow;
 use plimsoll_domain::id::{TenantId, TextRule};
 use plimsoll_domain::ledger::announcements::Advance;
 use plimsoll_domain::ledger::directives::{
-    self, BranchName, Content, DirectiveId, NotAState, Patch, PullRequestState, PullRequestUrl, Report, RepositoryId,
-    Title,
+    self, BranchName, Content, DirectiveId, MergeDescription, NotAState, Patch, PullRequestState, PullRequestUrl,
+    Report, RepositoryId, Title,
 };
-use plimsoll_domain::ledger::environments::{self, Target, Timing};
+use plimsoll_domain::ledger::environments::{self, Objections, Target, Timing};
 use plimsoll_domain::ledger::validation::Command as QueueCommand;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected, Version};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -52,6 +52,8 @@ enum BodyV6<'a> {
     TimedDeploy(DeployV10, Form<Timing>),
     TimedDeleteEnvironment(DeleteV10),
     AdvanceAnnouncements(Form<Advance>),
+    DescribeMerge(Form<MergeDescription>),
+    Object(Form<Objections>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -157,6 +159,7 @@ impl<'a> From<&'a directives::Command> for BodyV6<'a> {
             directives::Command::RecordMerge { url, commit } => {
                 Self::RecordMerge { url: url.write(), commit: commit.write() }
             }
+            directives::Command::DescribeMerge(description) => Self::DescribeMerge(description.write()),
             directives::Command::RecordPullRequest(Report { url, state, updated_at, repository }) => {
                 Self::RecordPullRequest(ReportV7 {
                     url: text(url.as_str()),
@@ -183,6 +186,7 @@ impl From<&environments::Command> for BodyV6<'_> {
                     None => Self::Deploy(deploy),
                 }
             }
+            environments::Command::Object(objections) => Self::Object(objections.write()),
             environments::Command::Delete { name, expected, keeps_time } => {
                 let delete = DeleteV10 { name: name.write(), expected: expected.into() };
                 if *keeps_time { Self::TimedDeleteEnvironment(delete) } else { Self::DeleteEnvironment(delete) }
@@ -279,6 +283,10 @@ impl TryFrom<BodyV6<'_>> for CommandBody {
                 let name = field("environment", delete.name)?;
                 return Ok(environments::Command::Delete { name, expected: delete.expected.into(), keeps_time }.into());
             }
+            BodyV6::Object(objections) => {
+                return Ok(environments::Command::Object(Box::new(field("objections", objections)?)).into());
+            }
+            BodyV6::DescribeMerge(description) => directives::Command::DescribeMerge(field("merge", description)?),
             BodyV6::RecordMerge { url, commit } => {
                 directives::Command::RecordMerge { url: address(&url)?, commit: field("commit", commit)? }
             }

@@ -4,10 +4,11 @@
 
 use plimsoll_domain::ledger::announcements::{Advance, Baseline, Consumer, Cursor};
 use plimsoll_domain::ledger::environments::{
-    Deletion, DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, ReportId, Reported, Source,
-    Timeline, Timing,
+    Deletion, DeployedPackage, Deployment, Environment, EnvironmentName, EnvironmentUrl, Objection, Objections,
+    ReportId, Reported, Source, Timeline, Timing,
 };
 use plimsoll_domain::ledger::packages::{PackageId, PackageName, Subject};
+use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::ledger::{Actor, Digest, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,8 @@ structs! {
     Reported as ReportedV1 { name: EnvironmentName, deployment: Deployment, environment: Option<Environment> }
     Timeline as TimelineV1 { name: EnvironmentName, deletion: Option<Deletion>, reports: Vec<Deployment> }
     Deletion as DeletionV1 { sequence: Sequence, at: UnixNanos }
+    Objections as ObjectionsV1 { name: EnvironmentName, withdrawn: Option<Objection>, unclear: Option<Objection> }
+    Objection as ObjectionV1 { at: UnixNanos, commit: CommitId, reason: Label }
     Advance as AdvanceV1 { cursor: Cursor, baseline: Option<Baseline> }
     Cursor as CursorV1 { consumer: Consumer, since: UnixNanos, up_to: Sequence }
     Baseline as BaselineV1 { environment: EnvironmentName, subject: Subject }

@@ -19,7 +19,7 @@ use thiserror::Error;
 
 pub use self::validation::QUEUE_SUBJECT;
 use super::event::RecordedEvent;
-use super::form::{self, Recorded as _};
+use super::form::{self, Recorded};
 use crate::canonical::{NotCanonical, Value};
 
 const FOUND_DONE: &str = "v1.command.found_done";
@@ -30,11 +30,22 @@ const REPORTED: &str = "v1.pull_request.reported";
 const REPORTED_WITH_TIME: &str = "v2.pull_request.reported";
 const SEEN: &str = "v1.pull_request.seen";
 const MERGE_REPORTED: &str = "v1.pull_request.merge_reported";
+const MERGE_DESCRIBED: &str = "v1.pull_request.merge_described";
 const ANNOUNCED: &str = "v1.announcements.advanced";
 
 /// The types of all events but those of packages, queues and environments.
-const ALL: [&str; 9] =
-    [FOUND_DONE, EPOCH_BEGUN, WRITTEN, RETIRED, REPORTED, REPORTED_WITH_TIME, SEEN, MERGE_REPORTED, ANNOUNCED];
+const ALL: [&str; 10] = [
+    FOUND_DONE,
+    EPOCH_BEGUN,
+    WRITTEN,
+    RETIRED,
+    REPORTED,
+    REPORTED_WITH_TIME,
+    SEEN,
+    MERGE_REPORTED,
+    MERGE_DESCRIBED,
+    ANNOUNCED,
+];
 
 pub const PACKAGE_FINALIZED: &str = "v1.package.finalized";
 
@@ -91,6 +102,9 @@ pub(super) fn write(body: &EventBody) -> (EventKind, Value) {
             directives::Event::MergeReported { url, commit } => {
                 let payload = Value::map([("merge_commit", Some(text(commit.as_str())))]);
                 (kind(MERGE_REPORTED, "pull_request", url.to_string()), payload)
+            }
+            directives::Event::MergeDescribed(merge) => {
+                (kind(MERGE_DESCRIBED, "pull_request", merge.url.to_string()), structs::to_payload(merge.write()))
             }
         },
         EventBody::Environments(event) => {
@@ -190,10 +204,8 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
             url: PullRequestUrl::parse(subject).map_err(|_| EventError::Field("subject_id"))?,
             commit: fields.parsed("merge_commit", CommitId::parse)?.ok_or(EventError::Field("merge_commit"))?,
         }),
-        ANNOUNCED => {
-            let parsed = structs::from_payload(&Value::Map(fields.0)).and_then(|advance| form::read(advance).ok());
-            EventBody::Announcements(parsed.ok_or(EventError::Damaged(event.sequence))?)
-        }
+        MERGE_DESCRIBED => EventBody::Directives(directives::Event::MergeDescribed(fields.whole(event)?)),
+        ANNOUNCED => EventBody::Announcements(fields.whole(event)?),
         event_type if is_of_environments => {
             let parsed = environments::parse(event_type, subject, &Value::Map(fields.0));
             EventBody::Environments(parsed.ok_or(EventError::Damaged(event.sequence))?)
@@ -213,6 +225,12 @@ pub(super) fn read(event: &RecordedEvent) -> Result<EventBody, EventError> {
 struct Fields(BTreeMap<String, Value>);
 
 impl Fields {
+    /// Reads a payload that is the form of one value.
+    fn whole<Content: Recorded>(self, event: &RecordedEvent) -> Result<Content, EventError> {
+        let parsed = structs::from_payload(&Value::Map(self.0)).and_then(|whole| form::read(whole).ok());
+        parsed.ok_or(EventError::Damaged(event.sequence))
+    }
+
     fn text(&self, name: &'static str) -> Result<Option<&str>, EventError> {
         match self.0.get(name) {
             None => Ok(None),

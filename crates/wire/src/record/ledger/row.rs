@@ -18,9 +18,10 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use self::packages::{BlobV1, DeletedPackageV1, FileV1, PackageV1, UploadV1};
-use self::pull_requests::{MergeCommitV1, RepositoryV1, SeenPullRequestV1};
+use self::pull_requests::{MergeCommitV1, MergeDescriptionV1, RepositoryV1, SeenPullRequestV1};
 use super::environments::{
-    BaselineV1, CursorV1, DeploymentV1, DeploymentV2, EnvironmentV1, EnvironmentV2, ReportIdV1, TimelineV1,
+    BaselineV1, CursorV1, DeploymentV1, DeploymentV2, EnvironmentV1, EnvironmentV2, ObjectionsV1, ReportIdV1,
+    TimelineV1,
 };
 use super::form::{Recorded as _, read};
 use super::validation::QueueRowV1;
@@ -122,6 +123,9 @@ enum RowV1<'a> {
     Timeline(TimelineV1),
     AnnouncementCursor(CursorV1),
     Baseline(String, BaselineV1),
+    MergeDescription(MergeDescriptionV1),
+    MergedFrom(String, String),
+    Objections(ObjectionsV1),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -329,6 +333,9 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Timeline(timeline) => RowV1::Timeline(timeline.write()),
         Row::AnnouncementCursor(cursor) => RowV1::AnnouncementCursor(cursor.write()),
         Row::Baseline(consumer, baseline) => RowV1::Baseline(consumer.write(), baseline.write()),
+        Row::MergeDescription(description) => RowV1::MergeDescription(description.write()),
+        Row::MergedFrom(branch, url) => RowV1::MergedFrom(branch.write(), url.write()),
+        Row::Objections(objections) => RowV1::Objections(objections.write()),
         Row::Epochs(epochs) => RowV1::Epochs(epochs.0.iter().map(Into::into).collect()),
     };
     encode(SCHEMA, &row)
@@ -395,6 +402,9 @@ pub fn decode_row(value: &[u8]) -> Result<Row, RecordError> {
         RowV1::Timeline(timeline) => Row::Timeline(read(timeline)?),
         RowV1::AnnouncementCursor(cursor) => Row::AnnouncementCursor(read(cursor)?),
         RowV1::Baseline(consumer, baseline) => Row::Baseline(read(consumer)?, read(baseline)?),
+        RowV1::MergeDescription(description) => Row::MergeDescription(read(description)?),
+        RowV1::MergedFrom(branch, url) => Row::MergedFrom(read(branch)?, read(url)?),
+        RowV1::Objections(objections) => Row::Objections(read(objections)?),
         RowV1::Epochs(epochs) => Row::Epochs(Epochs(epochs.into_iter().map(Into::into).collect())),
         RowV1::RetainedPackage { package, environments } => {
             Row::Package(Package { environments, ..package.try_into()? })

@@ -96,7 +96,7 @@ fn of_directive(event: directives::Event) -> Option<Activity> {
         }
         directives::Event::PullRequestReported { url, state } => (url, state),
         directives::Event::PullRequestSeen { report, is_other_state: true, .. } => (report.url, report.state),
-        directives::Event::PullRequestSeen { .. } => return None,
+        directives::Event::PullRequestSeen { .. } | directives::Event::MergeDescribed(_) => return None,
         directives::Event::MergeReported { url, .. } => (url, PullRequestState::Merged),
     };
     Some(new(ActivityKind::PullRequest, url.as_str(), ActivityState::of(state.name())))

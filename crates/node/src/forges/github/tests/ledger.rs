@@ -22,9 +22,9 @@ use tokio::task::JoinSet;
 
 use super::url;
 
-pub(super) struct Ledger {
-    pub(super) consensus: Consensus,
-    pub(super) tenant: TenantId,
+pub(crate) struct Ledger {
+    pub(crate) consensus: Consensus,
+    pub(crate) tenant: TenantId,
     members: Arc<Members>,
     _tasks: JoinSet<()>,
 }
@@ -50,7 +50,7 @@ impl Peers for Members {
 }
 
 impl Ledger {
-    pub(super) async fn leading(clock: WallClock) -> Self {
+    pub(crate) async fn leading(clock: WallClock) -> Self {
         let ledger = Self::without_leader(clock).await;
         ledger.consensus.form().await.unwrap();
         ledger

@@ -12,8 +12,9 @@ const DEPLOYED_WITH_TIME: &str = "v2.environment.deployed";
 const CONFIRMED: &str = "v1.environment.confirmed";
 const REPORTED_LATE: &str = "v1.environment.reported_late";
 const DELETED: &str = "v1.environment.deleted";
+const OBJECTED: &str = "v1.environment.objected";
 
-pub(super) const ALL: [&str; 5] = [DEPLOYED, DEPLOYED_WITH_TIME, CONFIRMED, REPORTED_LATE, DELETED];
+pub(super) const ALL: [&str; 6] = [DEPLOYED, DEPLOYED_WITH_TIME, CONFIRMED, REPORTED_LATE, DELETED, OBJECTED];
 
 #[derive(Serialize, Deserialize)]
 struct DeletedV1 {
@@ -32,6 +33,7 @@ pub(super) fn write(event: &Event) -> (&'static str, &EnvironmentName, Value) {
             };
             (event_type, &reported.name, to_payload(reported.write()))
         }
+        Event::Objected(objections) => (OBJECTED, &objections.name, to_payload(objections.write())),
         Event::Deleted(name, at) => (DELETED, name, to_payload(DeletedV1 { deleted_at: at.write() })),
     }
 }
@@ -43,6 +45,7 @@ pub(super) fn parse(event_type: &str, name: &str, payload: &Value) -> Option<Eve
         DEPLOYED_WITH_TIME => Event::Reported(Effect::Replaced, boxed(payload)?),
         CONFIRMED => Event::Reported(Effect::Confirmed, boxed(payload)?),
         REPORTED_LATE => Event::Reported(Effect::Late, boxed(payload)?),
+        OBJECTED => Event::Objected(boxed(payload)?),
         DELETED => {
             let DeletedV1 { deleted_at } = from_payload(payload)?;
             Event::Deleted(read(name.to_owned()).ok()?, read(deleted_at).ok()?)

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use plimsoll_domain::ledger::directives::{
-    DirectiveId, MergeCommit, PullRequest, PullRequestUrl, Repository, RepositoryId,
+    DirectiveId, MergeCommit, MergeDescription, PullRequest, PullRequestUrl, Repository, RepositoryId,
 };
-use plimsoll_domain::ledger::validation::CommitId;
+use plimsoll_domain::ledger::validation::{CommitId, Label};
 use plimsoll_domain::ledger::{RevisionNumber, Sequence};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,14 @@ use crate::record::ledger::form::{Form, Recorded, read, structs};
 
 structs! {
     MergeCommit as MergeCommitV1 { url: PullRequestUrl, commit: CommitId, reported_by: Sequence, reported_at: UnixNanos }
+    MergeDescription as MergeDescriptionV1 {
+        url: PullRequestUrl,
+        merged_at: UnixNanos,
+        title: Option<Label>,
+        base: Option<Label>,
+        head: Option<Label>,
+        head_commit: Option<CommitId>
+    }
 }
 
 /// Written only if [`RowV1::PullRequest`], which older versions read, cannot hold it.
