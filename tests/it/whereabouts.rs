@@ -5,6 +5,7 @@ mod comparison;
 mod deployments;
 mod environments;
 mod guards;
+mod local;
 mod projects;
 mod repositories;
 mod repositories_tags;

@@ -11,14 +11,17 @@ use serde_json::json;
 
 use crate::arguments::{Arguments, Command, DataCommand, command};
 use crate::cluster::{ledger, members, tls};
+use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
 use crate::projections::{explain, export, import, mirror, post, read, track, undelete, watch};
 use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
+use crate::whereabouts::WhereArguments;
 use crate::{
-    backup, bench, comparison, dev, directives, environments, migrate, packages, repositories, serve, whereabouts,
+    backup, bench, comparison, dev, directives, environments, local_node, migrate, packages, repositories, serve,
+    whereabouts,
 };
 
 /// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
@@ -47,6 +50,10 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Export(arguments) => export::export(arguments, printer),
         Command::Tls(command) => tls::tls(command, printer),
         Command::Bench(bench) => bench::run(bench, global, printer),
+        Command::Data(
+            command @ (DataCommand::Where(WhereArguments { local: true, .. })
+            | DataCommand::Compare(CompareArguments { local: true, .. })),
+        ) => block_on(local_node::with_client(async |client| ask(client, command, global, printer).await)),
         Command::Data(command) => block_on(async {
             let client = client_for(command, global, printer.notices())?;
             let client = if works_across_nodes(command) { client } else { client.sticky() };

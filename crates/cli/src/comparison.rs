@@ -7,12 +7,12 @@ use plimsoll_client::wire::http::v1::{ComparedChange, Comparison, ComparisonSide
 use plimsoll_client::{Client, CommitRef, CompareQuery, Consistency, PageQuery, UnixNanos, markdown_text};
 use plimsoll_node::platform::system_time;
 
-use crate::checkout::named_or_checked_out;
+use crate::checkout::resolved;
 use crate::failure::Failure;
 use crate::options::ConsistencyArguments;
 use crate::printer::table::{short, table};
 use crate::printer::{Lines, Printer, one_line};
-use crate::whereabouts::trouble;
+use crate::whereabouts::{or_local, trouble};
 
 /// Longer titles are cut in the table, so that one does not push the last column off the screen.
 const TITLE_LETTERS_MAX: usize = 72;
@@ -22,9 +22,10 @@ const NAMED_MAX: usize = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArguments {
-    /// The old side, such as the environment that is to be deployed to.
+    /// The old side, such as the environment that is to be deployed to. Or both sides, as FROM..TO.
     from: String,
-    /// The new side. The default is what comes before that environment: another one, last green, or the default branch.
+    /// The new side. After an environment, the default is the previous environment, last green, or the default branch. After anything
+    /// else, it is the default branch.
     to: Option<String>,
     /// The repository, if several have both sides.
     #[arg(long, value_name = "NAME")]
@@ -38,6 +39,9 @@ pub(crate) struct CompareArguments {
     /// A pull request or commit that may be missing. It can be repeated.
     #[arg(long, value_name = "CHANGE", requires = "fail_if_missing", value_delimiter = ',')]
     allow: Vec<String>,
+    /// Read the git clone in this folder, and ask no node. It has tags, branches and commits, but no environments.
+    #[arg(long)]
+    pub(crate) local: bool,
     #[command(flatten)]
     consistency: ConsistencyArguments,
 }
@@ -84,16 +88,20 @@ fn check_missing(
 }
 
 async fn all_pages(client: &Client, arguments: &CompareArguments) -> Result<Comparison, Failure> {
-    let mut sides = CompareQuery::new(&arguments.from);
-    if let Some(to) = &arguments.to {
-        sides.to = Some(named_or_checked_out(Some(to)).await?);
+    let (from, to) = match (arguments.from.split_once(".."), &arguments.to) {
+        (Some(range), None) => both_sides(range),
+        (_, to) => (arguments.from.as_str(), to.as_deref()),
+    };
+    let mut sides = CompareQuery::new(&resolved(from).await?);
+    if let Some(to) = to {
+        sides.to = Some(resolved(to).await?);
     }
     sides.repository.clone_from(&arguments.repository);
     // A gate must not miss the hotfix that another region has just reported.
     let consistency = if arguments.fail_if_missing { Consistency::Latest } else { arguments.consistency.into() };
     let read = async |page| {
         let found = client.compare(&sides, &PageQuery { limit: Some(1_000), page }, consistency).await;
-        found.map_err(Failure::request("compare".to_owned()))
+        found.map_err(or_local("compare"))
     };
     let mut whole = read(None).await?;
     while let Some(next) = whole.next.take() {
@@ -102,6 +110,12 @@ async fn all_pages(client: &Client, arguments: &CompareArguments) -> Result<Comp
         whole.next = page.next;
     }
     Ok(whole)
+}
+
+/// The sides of `A..B` or `A...B`. As in git, a side that is left out is `HEAD`.
+fn both_sides<'a>((from, to): (&'a str, &'a str)) -> (&'a str, Option<&'a str>) {
+    let or_head = |side: &'a str| if side.is_empty() { "HEAD" } else { side };
+    (or_head(from), Some(or_head(to.strip_prefix('.').unwrap_or(to))))
 }
 
 /// By its number, alone or after its repository or in its URL, or by its commit. A backport stands for its original.

@@ -134,33 +134,24 @@ impl Failure {
         }
     }
 
-    /// What to tell a person; `None` where all is said.
+    /// What to tell a person; `None` where all is said. Any line may have a user's text, so each is escaped as a whole.
     pub(crate) fn text(&self) -> Option<String> {
-        Some(match self {
+        let lines = match self {
             Self::Request { tried, error, hint } => {
-                let why = one_line(&source_chain(error.cause()));
-                let mut text = format!("cannot {tried}: {why}");
+                let mut lines = vec![format!("cannot {tried}: {}", source_chain(error.cause()))];
                 if let Some(problem) = error.problem() {
-                    if let Some(field) = &problem.field {
-                        text.push_str(&format!("\n  field: {field}"));
-                    }
-                    text.push_str(&format!("\n  problem: {} ({})", problem.kind, problem.status));
+                    lines.extend(problem.field.iter().map(|field| format!("field: {field}")));
+                    lines.push(format!("problem: {} ({})", problem.kind, problem.status));
                 }
-                if let Some(url) = error.url() {
-                    text.push_str(&format!("\n  node: {url}"));
-                }
-                if let Some(seconds) = error.retry_after().map(|after| after.as_secs()) {
-                    text.push_str(&format!("\n  try again after {seconds} s"));
-                }
+                lines.extend(error.url().map(|url| format!("node: {url}")));
+                lines.extend(error.retry_after().map(|after| format!("try again after {} s", after.as_secs())));
                 let applied = (error.outcome() == Outcome::Applied).then_some(APPLIED);
-                for hint in hint.as_deref().or(applied).into_iter().chain(hints(error)) {
-                    text.push_str(&format!("\n  {hint}"));
-                }
-                text
+                lines.extend(hint.as_deref().or(applied).into_iter().chain(hints(error)).map(str::to_owned));
+                lines
             }
-            Self::Config { detail } => format!("{detail}\n  See: plimsoll --help"),
-            Self::Input(problem) => format!("{}\n  problem: {}", problem.detail, problem.kind),
-            Self::Passing { detail } => format!("{detail}\n  This can be temporary: try again."),
+            Self::Config { detail } => vec![detail.clone(), "See: plimsoll --help".to_owned()],
+            Self::Input(problem) => vec![problem.detail.clone(), format!("problem: {}", problem.kind)],
+            Self::Passing { detail } => vec![detail.clone(), "This can be temporary: try again.".to_owned()],
             Self::Missing { detail }
             | Self::Refused { detail }
             | Self::Red { detail }
@@ -169,11 +160,12 @@ impl Failure {
             | Self::Withdrawn { detail }
             | Self::Undoes { detail }
             | Self::Doubted { detail }
-            | Self::Ambiguous { detail } => detail.clone(),
-            Self::Unreachable(unreachable) => unreachable.to_string(),
+            | Self::Ambiguous { detail } => vec![detail.clone()],
+            Self::Unreachable(unreachable) => vec![unreachable.to_string()],
             Self::Lines(_) | Self::ClosedPipe => return None,
-            Self::Other(error) => format!("{error:#}"),
-        })
+            Self::Other(error) => vec![format!("{error:#}")],
+        };
+        Some(Vec::from_iter(lines.iter().map(|line| one_line(line))).join("\n  "))
     }
 
     /// One line without advice, for a command that goes on.
@@ -332,6 +324,18 @@ mod tests {
         assert_eq!(failure.exit(), Exit::Refused);
         assert_eq!(failure.document().unwrap()["type"], "urn:plimsoll:problem:not-json");
         assert!(failure.text().unwrap().starts_with("line 3 is cut off"));
+    }
+
+    #[test]
+    fn a_text_of_a_user_begins_no_line() {
+        let detail = || "x\n::error::forged".to_owned();
+        for failure in [
+            Failure::NotReached { detail: detail() },
+            Failure::Config { detail: detail() },
+            anyhow::anyhow!(detail()).into(),
+        ] {
+            assert!(failure.text().unwrap().lines().next().unwrap().ends_with("::error::forged"), "{failure:?}");
+        }
     }
 
     #[test]

@@ -20,6 +20,7 @@ mod failure;
 mod fake_node;
 mod gate;
 mod input;
+mod local_node;
 mod migrate;
 mod options;
 mod own_files;

@@ -8,20 +8,24 @@ use std::time::Duration;
 use clap::Args;
 use plimsoll_client::wire::http::v1::{StaleHistory, StepKind, StepState, WhereStep, Whereabouts};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Consistency};
+use plimsoll_client::{Cause, Client, Consistency, Error};
 
 use self::goal::Goal;
+use crate::checkout::resolved;
 use crate::failure::Failure;
 use crate::gate::{self, Gate, parse_timeout};
 use crate::options::ConsistencyArguments;
 use crate::printer::table::{table, to_the_second};
 use crate::printer::{Lines, Printer, one_line, shell_word};
 
+/// The most releases in the text. In a monorepo, a change is in a release of each package.
+const RELEASES_MAX: usize = 5;
+
 /// The arguments of `where`.
 #[derive(Debug, Args)]
 pub(crate) struct WhereArguments {
-    /// A pull request as its URL or OWNER/REPO#NUMBER, or as '#7' or '!7' if the node follows one repository. Or a commit or 7 or more
-    /// of its first digits, a tag as OWNER/REPO@TAG, an artifact, a directive, or the id, digest or name of a package.
+    /// A pull request as its URL or OWNER/REPO#NUMBER, or as 7, '#7' or '!7' if the node follows one repository. Or a commit or 7 or more
+    /// of its first digits, HEAD, a tag or a branch, also as OWNER/REPO@NAME, an artifact, a directive, or the id, digest or name of a package.
     #[arg(value_name = "CHANGE")]
     of: String,
     /// Wait until the change is green in all queues that have it (green), in one (green:QUEUE), is in a release that is no
@@ -39,18 +43,24 @@ pub(crate) struct WhereArguments {
     /// Fail if the step is reached with a doubt, such as "may be reverted by #9". Without it, the doubt is printed.
     #[arg(long, requires = "wait")]
     strict: bool,
+    /// Read the git clone in this folder, and ask no node. The answer has merges and releases, but no verdicts and no environments.
+    #[arg(long)]
+    pub(crate) local: bool,
     #[command(flatten)]
     consistency: ConsistencyArguments,
 }
 
 pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &mut Printer) -> Result<(), Failure> {
     let WhereArguments { of, wait, timeout, consistency, .. } = arguments;
+    let of = &resolved(of).await?;
     let answer = match wait {
-        None => {
-            client.whereabouts(of, (*consistency).into()).await.map_err(Failure::request(format!("find {of:?}")))?
-        }
+        None => client.whereabouts(of, (*consistency).into()).await.map_err(or_local(format!("find {of:?}")))?,
         Some(goal) => {
-            match gate::wait(*timeout, &printer.notices(), async || check(client, arguments, goal).await).await? {
+            match gate::wait(*timeout, &printer.notices(), async || {
+                check(client, of, arguments.fail_on_red, goal).await
+            })
+            .await?
+            {
                 Gate::Open(answer) => {
                     if let Some(doubt) = goal.doubt(&answer) {
                         let detail = format!("{of} is {goal}, with a doubt: {doubt}");
@@ -71,9 +81,17 @@ pub(crate) async fn run(client: &Client, arguments: &WhereArguments, printer: &m
     printer.answer(&answer, || Lines::of(&text(&answer)))
 }
 
+/// Like [`Failure::request`]. If there is no node, it names the way without one.
+pub(crate) fn or_local(tried: impl Into<String>) -> impl FnOnce(Error) -> Failure {
+    move |error| {
+        let hint = matches!(error.cause(), Cause::Connect(_))
+            .then(|| "In a git clone, --local answers without a node.".into());
+        Failure::Request { tried: tried.into(), error: Box::new(error), hint }
+    }
+}
+
 /// Each check needs a quorum: a node that is cut off could miss a revert or a rollback.
-async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Result<Gate<Whereabouts>, Failure> {
-    let of = &arguments.of;
+async fn check(client: &Client, of: &str, fails_on_red: bool, goal: &Goal) -> Result<Gate<Whereabouts>, Failure> {
     if let Goal::Green(Some(queue)) = goal {
         client
             .validation_queue(queue, Consistency::Local)
@@ -97,7 +115,7 @@ async fn check(client: &Client, arguments: &WhereArguments, goal: &Goal) -> Resu
         return Ok(Gate::Open(answer));
     }
     let reason = goal.obstacle(&answer);
-    let is_red = arguments.fail_on_red && goal.is_red(&answer);
+    let is_red = fails_on_red && goal.is_red(&answer);
     let detail = format!("{of} is not {goal}: {reason}");
     // A release that has the change can still be deployed, although its branch has reverted it since.
     let is_deployable = matches!(goal, Goal::Running(_)) && Goal::Released.is_reached(&answer);
@@ -133,7 +151,9 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
                 step.at.as_deref().map(to_the_second).unwrap_or_default(),
             ]
         };
-        lines.push(table(steps.iter().map(row)));
+        let (shown, more) = with_few_releases(steps);
+        lines.push(table(shown.into_iter().map(row)));
+        lines.extend((more > 0).then(|| format!("  and {more} more of its releases: see them with --output json")));
     } else {
         lines.push(one_line(&format!("Several things match {of}. Ask for one of them:")));
         let rows = matches
@@ -148,6 +168,17 @@ pub(crate) fn text(answer: &Whereabouts) -> String {
     }
     lines.extend(answer.stale_history.iter().map(|stale| one_line(&format!("{}. {}.", trouble(stale), age(stale)))));
     lines.join("\n")
+}
+
+/// The steps without the releases after the first few, and how many those are. A tag that reverts a release stays with that release.
+fn with_few_releases(steps: &[WhereStep]) -> (Vec<&WhereStep>, usize) {
+    let mut releases = 0;
+    let shown = steps.iter().filter(|step| {
+        let is_tag = step.kind() == StepKind::Released;
+        releases += usize::from(is_tag && step.state() != StepState::Reverted);
+        !is_tag || releases <= RELEASES_MAX
+    });
+    (shown.collect(), releases.saturating_sub(RELEASES_MAX))
 }
 
 /// Which repository is not current, and why.

@@ -33,6 +33,7 @@ pub(crate) enum DataCommand {
 Examples:
   $ plimsoll where https://github.com/acme/web/pull/7
   $ plimsoll where '#7'
+  $ plimsoll where --local 7
   $ plimsoll where 4f1c2e9
   $ plimsoll where acme/web@v1.4.2
   $ plimsoll where acme/web#7 --wait released --strict
@@ -48,6 +49,7 @@ Examples:
   $ plimsoll compare production
   $ plimsoll compare production staging
   $ plimsoll compare v3.5.1 v3.6.0 --markdown
+  $ plimsoll compare --local v3.6.0..HEAD
   $ plimsoll compare production 4f1c2e9 --fail-if-missing --allow '#28660'")]
     Compare(CompareArguments),
     /// List the repositories that a node follows, and whether it can read them

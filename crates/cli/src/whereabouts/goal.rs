@@ -76,13 +76,16 @@ impl Goal {
             Some(step) => step.name == *name,
             None => name.is_some() && *self == Self::Green(None),
         };
-        let next = answer.waiting_for.as_ref().filter(|next| comes_first(next.kind()) || is_about_it(&next.name));
+        let next = answer.waiting_for.as_ref().filter(|next| {
+            let is_later = matches!(self, Self::Green(_)) && next.kind() == WaitKind::Environment;
+            comes_first(next.kind()) || (is_about_it(&next.name) && !is_later)
+        });
         match (next, step, self) {
             (Some(next), ..) if next.name.is_some() => next.message.clone(),
             (Some(next), ..) => next.reason().to_owned(),
             (None, Some(step), Self::Green(_)) => format!("{} is {}", step.message, step.state.replace('_', " ")),
             (None, Some(step), Self::Released | Self::Running(_)) => step.message.clone(),
-            (None, None, _) if is_withdrawn(answer) => "its pull request was closed without a merge".to_owned(),
+            (None, None, _) if is_withdrawn(answer) => why_withdrawn(answer).to_owned(),
             (None, None, Self::Green(queue)) => {
                 format!("it is not on the branch of {}", queue.as_deref().unwrap_or("a queue"))
             }
@@ -102,6 +105,11 @@ impl Goal {
         let name_of = |step: &'a WhereStep| if has_very_name { &step.name } else { &step.short_name };
         Vec::from_iter(of_kind.filter(|step| name.is_none() || name_of(step).as_ref() == name)).into_iter()
     }
+}
+
+fn why_withdrawn(answer: &Whereabouts) -> &'static str {
+    let is_closed = answer.steps.iter().any(|step| step.state() == StepState::Closed);
+    if is_closed { "its pull request was closed without a merge" } else { "it was reverted" }
 }
 
 fn why_unreleased(answer: &Whereabouts) -> String {

@@ -171,7 +171,7 @@ impl State {
             return Ok(());
         };
         Err(Failure::Config {
-            detail: format!("{why}\n  To import the file here as well, choose another progress file."),
+            detail: format!("{why}. To import the file here as well, choose another progress file."),
         })
     }
 

@@ -99,7 +99,7 @@ impl Store<'_> {
             }
             _ => None,
         };
-        let advice = advice.map(|advice| format!("\n  {advice}")).unwrap_or_default();
+        let advice = advice.map(|advice| format!(". {advice}")).unwrap_or_default();
         let detail = format!("cannot post the status of {:?}: {}{advice}", transition.artifact, problem.detail);
         Failure::Input(Problem { detail, ..problem })
     }
