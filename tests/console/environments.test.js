@@ -120,7 +120,6 @@ test("the lists of the API are bounded, and belong to one tenant", async () => {
 test("a red revert at the head is named, though it has no row", async () => {
   const portuguese = cluster.git("rev-parse", "HEAD");
   const commit = await cluster.merge(`Revert "Add Portuguese" (#8)\n\nThis reverts commit ${portuguese}.`);
-  await node.call("POST", "/validation/queues/web%2Fmain/ingest");
   await node.call("POST", "/validation/queues/web%2Fmain/requests", { commit, colour: "red" });
   await visit("/environments");
   await shows(tab, /The head of main is red: Revert "Add Portuguese"/, ".head");
