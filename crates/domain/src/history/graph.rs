@@ -9,6 +9,7 @@ use std::iter::successors;
 
 use super::clue::{Clue, Link};
 use super::commits::{Commits, Record, Slot, small};
+use super::message::plain_summary;
 use super::object_id::ObjectId;
 use crate::ledger::validation::CommitId;
 
@@ -158,8 +159,10 @@ impl Graph {
         self.commits.titles(self.places[vertex.index()].slot).next().unwrap_or_default()
     }
 
-    pub(super) fn title_in_body(&self, vertex: Vertex) -> Option<&str> {
-        self.commits.titles(self.places[vertex.index()].slot).nth(1)
+    /// The title of the pull request: `Log in` for `Log in (#7)`, and for `Merge pull request #7 from acme/login` with that body.
+    pub(super) fn summary(&self, vertex: Vertex) -> &str {
+        let in_body = self.commits.titles(self.places[vertex.index()].slot).nth(1);
+        in_body.unwrap_or_else(|| plain_summary(self.title(vertex)))
     }
 
     pub(super) fn clues(&self, vertex: Vertex) -> &[Clue] {

@@ -131,7 +131,10 @@ impl Links {
     /// branch is no backport either: a fork gets such titles from its upstream.
     fn is_backport(&self, graph: &Graph, link: Link, original: Vertex, copy: Vertex) -> bool {
         let is_later = || graph.record(copy).committed_at() >= graph.record(original).committed_at();
-        let has_its_title = || plain_title(graph.title(copy)) == plain_title(graph.title(original));
+        let has_its_title = || {
+            plain_title(graph.title(copy)) == plain_title(graph.title(original))
+                || plain_title(graph.summary(copy)) == plain_title(graph.summary(original))
+        };
         let is_in_time = match link {
             Link::Backports => true,
             Link::Merges if graph.is_in_default_branch(copy) => has_its_title(),

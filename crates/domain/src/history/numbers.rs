@@ -135,18 +135,20 @@ impl Numbers {
     /// The commit that has merged a number. `!7` goes before `#7`, and a fork's own number before a number of its former project. Then
     /// the standing decides, and then a revert loses. `Closes #7` is read only if no commit has the number as its own.
     ///
-    /// Among equals the newest commit wins. If the same title was merged twice, the first merge wins.
+    /// Among equals the newest commit wins. Commits with its number and its title are one change, also across a restart, and the
+    /// first merge of that change wins.
     pub(super) fn merge_of(&self, graph: &Graph, wanted: Number) -> Option<Vertex> {
         let claims = meaning(if self.is_only_closed(wanted) { &self.closings } else { &self.claims }, wanted);
-        let claims = claims.map(|(number, vertex)| {
-            let standing = self.standings[vertex.index()];
-            let is_own = standing >= Standing::OnBranch && self.is_after_restart(graph, vertex);
-            ((number.sign == Sign::Bang, is_own, standing, Reverse(graph.is_revert(vertex))), vertex)
-        });
-        let (best, newest) = claims.clone().max()?;
-        let title = plain_title(graph.title(newest));
-        let same = claims.filter(|(rank, vertex)| *rank == best && plain_title(graph.title(*vertex)) == title);
-        same.map(|(_, vertex)| vertex).min()
+        let merit = |vertex: Vertex| (self.standings[vertex.index()], Reverse(graph.is_revert(vertex)));
+        let (number, best) = claims.clone().max_by_key(|&(number, vertex)| {
+            let is_own = self.standings[vertex.index()] >= Standing::OnBranch && self.is_after_restart(graph, vertex);
+            (number.sign == Sign::Bang, is_own, merit(vertex), vertex)
+        })?;
+        let is_same_change = |&(other, vertex): &(Number, Vertex)| {
+            (other.sign == Sign::Bang) == (number.sign == Sign::Bang)
+                && plain_title(graph.title(vertex)) == plain_title(graph.title(best))
+        };
+        claims.filter(is_same_change).map(|(_, vertex)| vertex).max_by_key(|&vertex| (merit(vertex), Reverse(vertex)))
     }
 }
 

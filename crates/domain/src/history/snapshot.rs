@@ -8,7 +8,6 @@ use super::commits::Commits;
 use super::containment::{ChangeCommits, Containment, Doubt};
 use super::graph::{Graph, Vertex};
 use super::links::{Effect, Links, in_a_row};
-use super::message::plain_summary;
 use super::numbers::Numbers;
 use super::object_id::ObjectId;
 use super::refs::Refs;
@@ -135,7 +134,7 @@ impl History {
 
     /// The title as the author of a pull request has written it: without its number, and without the words of the forge around it.
     pub fn summary(&self, commit: Vertex) -> &str {
-        self.graph.title_in_body(commit).unwrap_or_else(|| plain_summary(self.title(commit)))
+        self.graph.summary(commit)
     }
 
     pub fn committed_at(&self, commit: Vertex) -> UnixNanos {

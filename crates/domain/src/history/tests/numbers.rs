@@ -53,6 +53,31 @@ fn a_mistyped_number_is_no_fork() {
 }
 
 #[test]
+fn a_change_that_is_merged_again_keeps_its_first_merge_although_the_numbers_seem_to_restart() {
+    let mut repository = Repository::new();
+    let titles = ["Log in (#2)", "Revert \"Log in\" (#102)", "Log out (#1)", "Log in (#2)"];
+    let [first, revert, _, again] = titles.map(|title| repository.commit("main", title));
+    let history = repository.history();
+    let found = [first, revert, again].map(|commit| status(&history, &follow(&history, 2), commit).presence);
+    assert_eq!(found, [Present, Reverted, Present]);
+}
+
+#[test]
+fn a_merge_commit_brings_a_reported_change_back_only_with_its_title_in_the_body() {
+    for (body, expected) in [("Log in", Present), ("A change from upstream", Reverted), ("", Reverted)] {
+        let mut repository = Repository::new();
+        let rebased = repository.commit("main", "Log in");
+        repository.branch("topic", rebased);
+        repository.revert("main", rebased);
+        let work = repository.commit("topic", "Work");
+        let again = repository.merge("main", &[work], &format!("Merge pull request #3 from acme/topic\n\n{body}"));
+        let history = repository.history();
+        let containment = history.follow_pull_request(number(3), vertex(&history, rebased), &[]);
+        assert_eq!(presences(&history, &containment, [again]), [expected], "{body}");
+    }
+}
+
+#[test]
 fn a_report_beats_the_same_number_from_upstream() {
     let mut repository = Repository::new();
     repository.branch("next", 0);

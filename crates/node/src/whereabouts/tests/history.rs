@@ -277,17 +277,15 @@ impl History {
     }
 
     async fn merge(&mut self, number: u64, queue: usize, style: Style) {
-        let is_first = !self.first_merges.contains_key(&number);
         // A pull request keeps its title. With another one, it would be another pull request with the same number.
-        let mut earlier =
-            self.intents.values().filter(|intent| intent.number == number).filter_map(|intent| intent.style);
-        let style = earlier.find(|earlier| *earlier != Style::Rebase).unwrap_or(style);
+        // `Change 3` comes again as `Change 3 (#3)`: a merge commit has that title in its body, which a queue does not keep.
+        let earlier = self.intents.values().filter(|intent| intent.number == number).find_map(|intent| intent.style);
+        let style = earlier.map_or(style, |earlier| if earlier == Style::Rebase { Style::Squash } else { earlier });
         let title = match style {
             _ if self.merged(number, queue).is_some() => return,
             Style::Squash => format!("Change {number} (#{number})"),
             Style::MergeCommit => format!("Merge pull request #{number} from acme/topic"),
-            Style::Rebase if is_first => format!("Change {number}"),
-            Style::Rebase => return,
+            Style::Rebase => format!("Change {number}"),
         };
         let commit = if style == Style::MergeCommit {
             self.repository.set_ref("topic", self.repository.get_ref(&branch(queue)).as_ref());
