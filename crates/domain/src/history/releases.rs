@@ -93,9 +93,9 @@ impl Releases {
             let lasting =
                 own.iter().skip(1).find(|tag| reverting(tag).is_none()).filter(|_| reverting(own[0]).is_some());
             // A fix of `v1.0.1` that is merged forward is new in `v2.0.1`, and was always in `v2.1.0`.
-            let is_patch = |first: &&&Tag| {
-                counted().any(|tag| tag.version.line() == first.version.line() && tag.version < first.version)
-            };
+            let mut line_starts: Vec<_> = counted().map(|tag| &tag.version).collect();
+            line_starts.dedup_by_key(|version| version.line());
+            let is_patch = |first: &&&Tag| line_starts.binary_search(&&first.version).is_err();
             let merged_forward = own.iter().skip(1).filter(is_patch);
             for first in own.first().into_iter().chain(lasting).chain(merged_forward).chain(copies).copied() {
                 if commits.len() == SHOWN_MAX || !commits.insert(first.commit) {
