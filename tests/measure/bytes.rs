@@ -125,9 +125,10 @@ fn bench_bytes(cluster: &Cluster) -> f64 {
             cluster.get(1, &format!("/projections/{}/transitions", id.replace('/', "%2F")))["items"].take();
         let transitions = transitions.as_array().expect("a list has items").clone();
         transitions.into_iter().map(move |mut transition| {
-            // A history says of what artifact it is once, and when each of its transitions was stamped.
+            // A history names its artifact only once, and adds the stamp and the author to what was posted.
             transition["artifact_id"] = Value::from(id);
-            transition.as_object_mut().expect("a transition is an object").remove("stamp");
+            let fields = transition.as_object_mut().expect("a transition is an object");
+            fields.retain(|name, _| name != "stamp" && name != "author");
             transition
         })
     }))
@@ -143,7 +144,7 @@ fn mean(transitions: impl IntoIterator<Item = Value>) -> f64 {
     sizes.iter().sum::<f64>() / sizes.len() as f64
 }
 
-/// The bytes of a transition as a fact, as it is stored and told.
+/// The bytes of a transition as a fact without its author, as it is stored and sent.
 fn encoded(transition: Value) -> usize {
     let post: PostTransition = from_value(transition).expect("it was posted");
     let submission = Submission::parse(post.into()).expect("it was accepted");
