@@ -62,7 +62,7 @@ pub fn host_of(location: &str) -> &str {
     authority.rsplit('@').next().unwrap_or_default()
 }
 
-/// The URL of a clone's remote without anything that may be a secret. Nobody has checked it, so a password may have a slash, and a token
+/// The URL of a clone's remote, with possible secrets removed. The URL is not validated, so a password may contain a slash, and a token
 /// may be in the query.
 pub(crate) fn without_secrets(location: &str) -> String {
     let (scheme, rest) = location.split_at(location.find("://").map_or(0, |place| place + "://".len()));

@@ -27,7 +27,7 @@ use crate::upstream::Upstream;
 
 const REFSPECS: [&str; 2] = ["refs/heads/*:refs/heads/*", "refs/tags/*:refs/tags/*"];
 
-/// Where the mirror has the branches of a clone's remote, whatever that remote is called.
+/// The mirror's ref prefix for the branches of a clone's remote, also if that remote is not named `origin`.
 const OF_ORIGIN: &str = "refs/remotes/origin/";
 
 const OF_UPSTREAM: &str = "refs/remotes/upstream/";

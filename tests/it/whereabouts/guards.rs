@@ -10,7 +10,7 @@ use plimsoll_tests::trunk::Trunk;
 
 #[test]
 fn a_git_host_that_hangs_delays_only_its_own_repositories() {
-    // Nobody accepts its connections, so git waits for 30 seconds.
+    // The listener never answers, so git times out after 30 seconds.
     let host = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut trunk = Trunk::empty();
     let mut config = String::new();

@@ -161,8 +161,8 @@ impl ChecksPoll {
         Ok(())
     }
 
-    /// Whether the latest run of a workflow before a commit has passed, or there is none. A commit that touches only `web/` does not mend
-    /// what `api.yml` has found in the commit before it.
+    /// Whether the previous run of a workflow passed; also true if it never ran. A commit that touches only `web/` does not fix an
+    /// earlier failure of `api.yml`.
     fn has_passed_before(
         &self,
         state: &LocalState<'_>,

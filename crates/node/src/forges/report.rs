@@ -48,7 +48,7 @@ pub(crate) struct Check {
 #[derive(Default)]
 pub(crate) struct CommitChecks {
     pub(super) finished: Vec<Check>,
-    /// The workflows that were started for it, whatever became of them.
+    /// The workflows that were triggered for the commit, with any outcome.
     pub(super) started: BTreeSet<Label>,
     /// A list that the token may not read. That matters only if a required check is in no other list.
     pub(super) denied: Option<PollError>,

@@ -47,7 +47,7 @@ impl Topic {
         topics
     }
 
-    /// Whether the last poll could ask for nothing, as git has not been read yet.
+    /// Whether polling is waiting for the first fetch from git.
     pub(super) const fn awaits_git(&self) -> bool {
         match self {
             Self::Checks(checks) => checks.awaits_git(),
