@@ -200,6 +200,24 @@ impl Host {
         self.filter(&["--append", "INPUT", "--source", &other.address(), "--jump", "DROP"]);
     }
 
+    /// Takes no new connections from another host, as if this host were behind a NAT.
+    ///
+    /// # Panics
+    /// If that is not possible.
+    pub fn refuse_calls(&self, other: &Self) {
+        self.filter(&[
+            "--append",
+            "INPUT",
+            "--source",
+            &other.address(),
+            "--protocol",
+            "tcp",
+            "--syn",
+            "--jump",
+            "DROP",
+        ]);
+    }
+
     /// Drops the large packets that come from another host, as a tunnel with a small MTU does if ICMP is filtered.
     ///
     /// # Errors

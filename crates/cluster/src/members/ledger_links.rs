@@ -218,8 +218,8 @@ impl Peers for LedgerLinks {
 
     fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
-            let own = self.pool.with_slot(node, |slot| slot.link.clone());
-            if let Some(link) = own.filter(|link| link.version() >= PASSES_ON) {
+            // On a detour the third member answers: only the first hop is the leader's link.
+            if let Some(Route { link, .. }) = self.route(node).filter(|route| route.link.version() >= PASSES_ON) {
                 drop(link.ask("echo", vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
             }
         })
