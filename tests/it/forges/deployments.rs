@@ -1,5 +1,8 @@
 //! Not every record of GitHub is a deployment that runs. The links lead to what users of other tools have met.
 
+use std::time::UNIX_EPOCH;
+
+use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::{Value, json};
 
 use super::github::deployment;
@@ -75,6 +78,23 @@ fn a_plan_for_a_pull_request_does_not_deploy_it_also_after_its_merge() {
     assert_steps(&mut team, "", &facts, ["running"; 3]);
     let doubted = format!("production behind a job may have deployed {planned:.7} since, which is on no shown branch");
     team.until_running("acme/polled#7", &[&doubted]);
+}
+
+#[test]
+fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_too() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    team.trunk.git(&["switch", "--create", "topic"]);
+    let planned = team.trunk.commit("Add a bucket");
+    team.trunk.git(&["switch", "main"]);
+    team.trunk.git(&["merge", "--no-ff", "--message", "Merge pull request #7 from acme/topic", "topic"]);
+    team.serve(1, &team.tables("hooked", 0));
+    team.deliver("hooked", &deployment(1, &team.commits[2], "success", &json!({})));
+    team.until_running(&format!("acme/hooked@{}", team.commits[2]), &["production running"]);
+
+    let now = UnixNanos::new(0).after(UNIX_EPOCH.elapsed().unwrap()).to_text();
+    team.deliver("hooked", &deployment(2, &planned, "success", &json!({"updated_at": now})));
+    let doubted = format!("production behind a job may have deployed {planned:.7} since, which is on no shown branch");
+    team.until_running("acme/hooked#7", &[&doubted]);
 }
 
 #[test]

@@ -42,6 +42,12 @@ pub(super) enum Standing {
     AwaitsGit,
 }
 
+impl Standing {
+    pub(super) fn off_the_branches(record: &Deployment) -> Self {
+        Self::Unclear(format!("a job may have deployed {} since, which is on no shown branch", record.commit.short()))
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct DeploymentsPoll {
     followed: Arc<Followed>,
@@ -167,7 +173,7 @@ pub(super) fn standing(followed: &Followed, options: &ForgeOptions, record: &Dep
     if is_deployable || is_without_git {
         Standing::Deployment
     } else if is_fetched || !followed.can_be_fetched() {
-        Standing::Unclear(format!("a job may have deployed {commit} since, which is on no shown branch"))
+        Standing::off_the_branches(record)
     } else {
         Standing::AwaitsGit
     }

@@ -40,8 +40,11 @@ const BODY_BYTES_MAX: usize = 25 << 20;
 /// How long a push waits for git.
 const PUSH_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// How long a status or a deployment waits for git. It may then wait two seconds for the ledger.
+/// How long a status waits for git. It may then wait two seconds for the ledger.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// How long a deployment waits for git. Only those of GitHub need it, and GitHub gives a delivery ten seconds.
+const DEPLOYMENT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 parameters! {
     pub(super) struct TenantPath in Path {
@@ -182,9 +185,10 @@ impl<'a> Webhook<'a> {
 
     async fn record_deployment(&self, followed: &Followed, record: &Deployment) -> Result<(), ApiError> {
         let Some(options) = &followed.settings.forge else { return Ok(()) };
-        fetch_for(followed, options, slice::from_ref(record), STATUS_WAIT_MAX).await;
+        fetch_for(followed, options, slice::from_ref(record), DEPLOYMENT_WAIT_MAX).await;
         let standing = match standing(followed, options, record) {
-            Standing::AwaitsGit if !is_polled(followed) => Standing::Deployment,
+            // No poll will judge it later.
+            Standing::AwaitsGit if !is_polled(followed) => Standing::off_the_branches(record),
             standing => standing,
         };
         Ok(self.recorder()?.deployment(followed, record, standing).await?)
