@@ -93,11 +93,20 @@ pub(super) struct Workflow {
     pub(super) event: String,
 }
 
+/// What a forge says of a merged pull request, as it was sent.
+pub(super) struct MergeFields<'a> {
+    pub(super) title: Option<&'a str>,
+    pub(super) base: Option<&'a str>,
+    /// `None` for the branch of a fork, as is `head_commit`.
+    pub(super) head: Option<&'a str>,
+    pub(super) head_commit: Option<&'a str>,
+}
+
 /// The description of a merged pull request; `None` if it would tell nothing.
 pub(super) fn description(
     url: &PullRequestUrl,
     merged_at: UnixNanos,
-    [title, base, head, head_commit]: [Option<&str>; 4],
+    MergeFields { title, base, head, head_commit }: MergeFields<'_>,
 ) -> Option<MergeDescription> {
     let label = |text: Option<&str>| text.map(Label::new).filter(|label| !label.as_str().is_empty());
     let head_commit = head_commit.and_then(|id| CommitId::parse(id).ok());

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
-use crate::forges::report::{PullRequest, description};
+use crate::forges::report::{MergeFields, PullRequest, description};
 
 /// Gitea has no entity tags, so it builds the first page anew for each poll. That is why pages are small.
 const CHANGES: &str = "/pulls?state=all&sort=recentupdate&page=1&limit=20";
@@ -49,13 +49,13 @@ impl Pull {
         let merged_at = UnixNanos::from_rfc3339(self.merged_at.as_deref().filter(|_| self.merged)?)?;
         let base = self.base.as_ref();
         let head = self.head.as_ref().filter(|head| base.is_some_and(|base| base.repo_id == head.repo_id));
-        let (base, head_commit) =
-            (base.and_then(|base| base.label.as_deref()), head.and_then(|head| head.sha.as_deref()));
-        description(
-            url,
-            merged_at,
-            [self.title.as_deref(), base, head.and_then(|head| head.label.as_deref()), head_commit],
-        )
+        let fields = MergeFields {
+            title: self.title.as_deref(),
+            base: base.and_then(|base| base.label.as_deref()),
+            head: head.and_then(|head| head.label.as_deref()),
+            head_commit: head.and_then(|head| head.sha.as_deref()),
+        };
+        description(url, merged_at, fields)
     }
 
     pub(super) fn report(&self) -> Option<PullRequest> {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
-use crate::forges::report::{PullRequest, description};
+use crate::forges::report::{MergeFields, PullRequest, description};
 
 /// The list of all pull requests, the latest change first.
 pub(super) const CHANGES: &str = "/pulls?state=all&sort=updated&direction=desc&per_page=100";
@@ -55,13 +55,13 @@ impl Details {
         let merged_at = UnixNanos::from_rfc3339(self.merged_at.as_deref()?)?;
         let base = self.base.as_ref();
         let head = self.head.as_ref().filter(|head| base.is_some_and(|base| base.repo == head.repo));
-        let (base, head_commit) =
-            (base.and_then(|base| base.r#ref.as_deref()), head.and_then(|head| head.sha.as_deref()));
-        description(
-            url,
-            merged_at,
-            [self.title.as_deref(), base, head.and_then(|head| head.r#ref.as_deref()), head_commit],
-        )
+        let fields = MergeFields {
+            title: self.title.as_deref(),
+            base: base.and_then(|base| base.r#ref.as_deref()),
+            head: head.and_then(|head| head.r#ref.as_deref()),
+            head_commit: head.and_then(|head| head.sha.as_deref()),
+        };
+        description(url, merged_at, fields)
     }
 }
 

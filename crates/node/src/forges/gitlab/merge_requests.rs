@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::time;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::Listing;
-use crate::forges::report::{PullRequest, description};
+use crate::forges::report::{MergeFields, PullRequest, description};
 
 pub(crate) async fn list(listing: &mut Listing, since: UnixNanos) -> Result<Vec<PullRequest>, PollError> {
     let path = "/merge_requests?state=all&order_by=updated_at&sort=desc&per_page=100";
@@ -72,10 +72,13 @@ pub(super) struct MergeRequest {
 
 impl MergeRequest {
     fn description(&self, url: &PullRequestUrl) -> Option<MergeDescription> {
-        let own =
-            |field: &'_ Option<String>| field.clone().filter(|_| self.source_project_id == self.target_project_id);
-        let (head, head_commit) = (own(&self.source_branch), own(&self.sha));
-        let fields = [&self.title, &self.target_branch, &head, &head_commit].map(Option::as_deref);
+        let is_own_branch = self.source_project_id == self.target_project_id;
+        let fields = MergeFields {
+            title: self.title.as_deref(),
+            base: self.target_branch.as_deref(),
+            head: self.source_branch.as_deref().filter(|_| is_own_branch),
+            head_commit: self.sha.as_deref().filter(|_| is_own_branch),
+        };
         description(url, time::parse(self.merged_at.as_deref()?)?, fields)
     }
 
