@@ -2,8 +2,6 @@
 //!
 //! So there is one implementation of `where` and `compare`. The node has a temporary folder, and a token that only this process knows.
 
-use std::fs::File;
-use std::io::Read as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
@@ -31,7 +29,7 @@ pub(crate) async fn with_client(command: impl AsyncFnOnce(&Client) -> Result<(),
     // The folder is removed also after Ctrl-C.
     let mut signals = Signals::new().context("cannot take signals")?;
     let folder = tempfile::Builder::new().prefix("plimsoll-").tempdir().context("cannot create a temporary folder")?;
-    let secret = secret().context("cannot read random numbers")?;
+    let secret = secret().map_err(|error| anyhow!("cannot read random numbers: {error}"))?;
     let flags = vec![
         ("data_dir", folder.path().display().to_string()),
         ("listen", "127.0.0.1:0".to_owned()),
@@ -60,9 +58,9 @@ pub(crate) async fn with_client(command: impl AsyncFnOnce(&Client) -> Result<(),
     outcome
 }
 
-fn secret() -> std::io::Result<String> {
+fn secret() -> Result<String, getrandom::Error> {
     let mut bytes = [0; 16];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    getrandom::fill(&mut bytes)?;
     Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
 }
 
