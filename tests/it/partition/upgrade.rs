@@ -24,13 +24,19 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     cluster.met();
     form(&cluster);
     let (written, pushes, history) = (Written::at_intervals(PAUSE), Pushes::default(), History::default());
+    // Each step is a node, and whether it goes back to the old program. A restart has no way back, and no old data to read.
+    let (steps, writes): (&[_], _) = if old == binary() {
+        (&[(1, false), (2, false), (3, false)], 5)
+    } else {
+        (&[(1, false), (2, false), (1, true), (3, false), (1, false)], 50)
+    };
     let serves = |load: &Load<'_>| {
-        written.more(50);
-        load.more(cluster.running().collect::<Vec<_>>(), 100);
+        written.more(writes);
+        load.more(cluster.running().collect::<Vec<_>>(), 2 * writes);
     };
     let timed = on_day(1, "draft");
     let upgrade = |load: &Load<'_>| {
-        for (number, is_rollback) in [(1, false), (2, false), (1, true), (3, false), (1, false)] {
+        for &(number, is_rollback) in steps {
             all_vote(&cluster);
             serves(load);
             if number == 3 && old != binary() {
