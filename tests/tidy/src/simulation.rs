@@ -13,10 +13,14 @@ const SCENARIOS: &str = "sim/scenarios";
 /// A run that takes longer hangs, in seconds. It may have a small share of a core.
 const PATIENCE_S: &str = "900";
 
-/// Runs new seeds of the standard scenario, and of each ready one. The tests have the first fixed seeds.
+/// A usual run takes a third of the ready scenarios, and the new seed says which. The long run takes all.
+const SCENARIO_GROUPS: u64 = 3;
+
+/// Runs new seeds of the standard scenario, and of ready ones. The tests have the first fixed seeds.
 pub(crate) fn seeds(depth: Depth) -> Result<(), Trouble> {
     // Drawn here, so that the summary at the end of a long log has a command that reproduces the failure.
-    let fresh = (RandomState::new().hash_one(0) % 1_000_000_000).to_string();
+    let drawn = RandomState::new().hash_one(0) % 1_000_000_000;
+    let fresh = drawn.to_string();
     let simulate = |what: &[&str], seeds, seed| {
         let mut simulation = Command::new(tools::built("plimsoll-sim"));
         simulation.arg("run").args(what).args(["--seeds", seeds, "--patience", PATIENCE_S, "--seed", seed]);
@@ -32,7 +36,8 @@ pub(crate) fn seeds(depth: Depth) -> Result<(), Trouble> {
         simulate(&["--seconds", "5", "--twice"], "4", "1")?;
     }
     simulate(&["--seconds", "10"], standard_seeds, &fresh)?;
-    for scenario in scenarios()? {
+    let has_its_turn = |turn: u64| depth == Depth::Long || turn.is_multiple_of(SCENARIO_GROUPS);
+    for (_, scenario) in (drawn..).zip(scenarios()?).filter(|(turn, _)| has_its_turn(*turn)) {
         println!("{scenario}:");
         simulate(&[&scenario], scenario_seeds, &fresh)?;
     }

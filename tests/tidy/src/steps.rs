@@ -7,6 +7,9 @@ use crate::{Depth, Trouble, cargo, deployments, manifests, npm, run, rust_tests,
 /// The step that builds the programs and tests that later steps run.
 pub const BUILD: &str = "build";
 
+/// The packages that ask more features of the libraries than `plimsoll` does.
+const PACKAGES_OF_TESTS: [&str; 3] = ["plimsoll-sim", "plimsoll-tests", "plimsoll-released"];
+
 /// One check.
 #[derive(Debug)]
 pub struct Step {
@@ -67,14 +70,15 @@ pub static STEPS: [Step; 18] = [
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
     Step::new(Lane::Computing, "format", "rustfmt", format),
     Step::new(Lane::Computing, "lints", "clippy", lints),
-    Step::new(Lane::Computing, "docs", "rustdoc", documentation),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
+    Step::new(Lane::Computing, "docs", "rustdoc", documentation),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzz targets compile", fuzz_targets),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
-    Step::new(Lane::EndToEnd, "simulation", "new seeds, and each ready scenario", simulation::seeds).after_build(),
+    Step::new(Lane::EndToEnd, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
+        .after_build(),
     Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
         .after_build()
         .long(),
@@ -103,16 +107,24 @@ fn lints(_: Depth) -> Result<(), Trouble> {
     lint(&["--all-targets"]).and(lint(&["--test", "e2e", "--test", "simulator"]))
 }
 
-fn documentation(_: Depth) -> Result<(), Trouble> {
+fn documentation(depth: Depth) -> Result<(), Trouble> {
     let mut doc = cargo();
     doc.env("RUSTDOCFLAGS", "--deny warnings");
-    run(doc.args(["doc", "--no-deps", "--locked", "--quiet", "--document-private-items"]))
+    doc.args(["doc", "--workspace", "--no-deps", "--locked", "--quiet", "--document-private-items"]);
+    if depth == Depth::Usual {
+        // The other packages have the features of the program, so the step `shipped` has checked all that rustdoc needs.
+        doc.args(PACKAGES_OF_TESTS.iter().flat_map(|package| ["--exclude", package]));
+    }
+    run(&mut doc)
 }
 
 /// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
-fn shipped(_: Depth) -> Result<(), Trouble> {
+///
+/// For each program, all our crates are checked once more. So the simulator waits for the long run.
+fn shipped(depth: Depth) -> Result<(), Trouble> {
     let check = |package| run(cargo().args(["check", "--quiet", "--locked", "--package", package]));
-    check("plimsoll-cli").and_then(|()| check("plimsoll-sim"))
+    check("plimsoll-cli")?;
+    if depth == Depth::Long { check("plimsoll-sim") } else { Ok(()) }
 }
 
 /// The targets are run, over their corpora, among the tests; here they only have to build as a fuzzer builds them.
