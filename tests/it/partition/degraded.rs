@@ -72,6 +72,7 @@ fn a_leader_whose_large_packets_are_dropped_is_replaced() {
     let test = "a leader behind a small MTU";
     let Some(cluster) = cluster(test, &REGIONS, &[]) else { return };
     cluster.start_all();
+    form(&cluster);
     assert_replaced_behind_a_small_mtu(test, &cluster);
 }
 
@@ -82,11 +83,11 @@ fn a_leader_whose_large_packets_are_dropped_is_replaced_also_if_the_ledger_has_n
     cluster.start_all();
     // Node 1 will form the ledger and lead it, over the connections that it has by now.
     [2, 3].into_iter().for_each(|number| cluster.network.host(number).refuse_calls(cluster.network.host(1)));
+    form(&cluster);
     assert_replaced_behind_a_small_mtu(test, &cluster);
 }
 
 fn assert_replaced_behind_a_small_mtu(test: &str, cluster: &Cluster) {
-    form(cluster);
     let (deposed, sound) = roles(cluster);
     for [one, other] in sound.into_iter().flat_map(|number| [[deposed, number], [number, deposed]]) {
         if let Err(why) = cluster.network.host(one).refuse_large(cluster.network.host(other)) {

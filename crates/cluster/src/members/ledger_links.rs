@@ -83,26 +83,25 @@ impl LedgerLinks {
         if let Some(link) = own {
             return Some(Route { link, path: "ledger".to_owned(), time_max: ANSWER_TIME_MAX, fallback: None });
         }
-        let mut routes = self.fallbacks(node);
-        let Some(at) = fallback.checked_rem(routes.len()) else {
+        let Some((link, path)) = self.fallback(node, fallback) else {
             self.pool.with_slot(node, |slot| next_fallback(slot, fallback));
             return None;
         };
-        let (link, path) = routes.swap_remove(at);
         // A timeout gets a connection replaced, which the roster's may need. On a detour it would say nothing about the third member.
         let time_max =
             if path.starts_with(LEDGER_TO) { ANSWER_TIME_MAX } else { self.timing().commit + SILENCE_MARGIN };
         Some(Route { link, path, time_max, fallback: Some(fallback) })
     }
 
-    /// The routes without the pool's connection: the roster's connection first, and then the detours.
-    fn fallbacks(&self, node: NodeId) -> Vec<(Link, String)> {
+    /// A route without the pool's connection. They take turns: the roster's connection first, and then the detours.
+    fn fallback(&self, node: NodeId, turn: usize) -> Option<(Link, String)> {
         let (direct, others): (Vec<_>, Vec<_>) =
             self.context.roster.links().into_iter().partition(|(other, _)| *other == node);
         let passes_on = |link: &Link| link.version() >= PASSES_ON && !planted::has(Bug::NoDetour);
         let detours = others.into_iter().filter(|(_, link)| passes_on(link));
         let direct = direct.into_iter().map(|(_, link)| (link, "ledger".to_owned()));
-        direct.chain(detours.map(|(_, link)| (link, format!("{LEDGER_TO}{node}")))).collect()
+        let mut routes: Vec<_> = direct.chain(detours.map(|(_, link)| (link, format!("{LEDGER_TO}{node}")))).collect();
+        turn.checked_rem(routes.len()).map(|at| routes.swap_remove(at))
     }
 
     fn connect(&self, node: NodeId, address: String) {
@@ -218,8 +217,10 @@ impl Peers for LedgerLinks {
 
     fn echo(&self, node: NodeId) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
+            let (own, turn) = self.pool.with_slot(node, |slot| (slot.link.clone(), slot.fallback));
             // On a detour the third member answers: only the first hop is the leader's link.
-            if let Some(Route { link, .. }) = self.route(node).filter(|route| route.link.version() >= PASSES_ON) {
+            let link = own.or_else(|| Some(self.fallback(node, turn)?.0));
+            if let Some(link) = link.filter(|link| link.version() >= PASSES_ON) {
                 drop(link.ask("echo", vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
             }
         })
