@@ -81,7 +81,7 @@ fn a_plan_for_a_pull_request_does_not_deploy_it_also_after_its_merge() {
 }
 
 #[test]
-fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_too() {
+fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_and_a_commit_that_is_not_fetched_yet_runs() {
     let mut team = Team::at("github", &["ci.yml"]);
     team.trunk.git(&["switch", "--create", "topic"]);
     let planned = team.trunk.commit("Add a bucket");
@@ -91,10 +91,18 @@ fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_too() {
     team.deliver("hooked", &deployment(1, &team.commits[2], "success", &json!({})));
     team.until_running(&format!("acme/hooked@{}", team.commits[2]), &["production running"]);
 
-    let now = UnixNanos::new(0).after(UNIX_EPOCH.elapsed().unwrap()).to_text();
-    team.deliver("hooked", &deployment(2, &planned, "success", &json!({"updated_at": now})));
+    let now = || json!({"updated_at": UnixNanos::new(0).after(UNIX_EPOCH.elapsed().unwrap()).to_text()});
+    team.deliver("hooked", &deployment(2, &planned, "success", &now()));
     let doubted = format!("production behind a job may have deployed {planned:.7} since, which is on no shown branch");
     team.until_running("acme/hooked#7", &[&doubted]);
+
+    // The second commit comes right after the fetch for the first.
+    let heads = [3, 4].map(|id| {
+        let head = team.trunk.commit("Fix the bucket");
+        team.deliver("hooked", &deployment(id, &head, "success", &now()));
+        head
+    });
+    team.until_running(&format!("acme/hooked@{}", heads[1]), &["production running"]);
 }
 
 #[test]

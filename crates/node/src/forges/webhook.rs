@@ -16,7 +16,7 @@ use plimsoll_domain::whereabouts::RepositoryName;
 use plimsoll_wire::http::v1::SourceKind;
 use plimsoll_wire::problem::Kind;
 use serde::Deserialize;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::deployments::{Standing, fetch_for, standing};
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
@@ -40,11 +40,11 @@ const BODY_BYTES_MAX: usize = 25 << 20;
 /// How long a push waits for git.
 const PUSH_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// How long a status waits for git. It may then wait two seconds for the ledger.
+/// How long a status or a deployment waits for git. It may then wait two seconds for the ledger.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// How long a deployment waits for git. Only those of GitHub need it, and GitHub gives a delivery ten seconds.
-const DEPLOYMENT_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The same for a deployment that no poll will find. Only those of GitHub need git, and GitHub gives a delivery ten seconds.
+const LAST_CHANCE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 parameters! {
     pub(super) struct TenantPath in Path {
@@ -185,9 +185,13 @@ impl<'a> Webhook<'a> {
 
     async fn record_deployment(&self, followed: &Followed, record: &Deployment) -> Result<(), ApiError> {
         let Some(options) = &followed.settings.forge else { return Ok(()) };
-        fetch_for(followed, options, slice::from_ref(record), DEPLOYMENT_WAIT_MAX).await;
+        if is_polled(followed) {
+            fetch_for(followed, options, slice::from_ref(record), STATUS_WAIT_MAX).await;
+        } else if matches!(standing(followed, options, record), Standing::AwaitsGit) {
+            // No poll will judge it later, so the rate limit of fetches must not hold it back.
+            followed.fetch_now(Instant::now() + LAST_CHANCE_WAIT_MAX).await;
+        }
         let standing = match standing(followed, options, record) {
-            // No poll will judge it later.
             Standing::AwaitsGit if !is_polled(followed) => Standing::off_the_branches(record),
             standing => standing,
         };

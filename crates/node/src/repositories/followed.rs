@@ -123,6 +123,12 @@ impl Followed {
         self.plan(|schedule| schedule.push(Instant::now()));
     }
 
+    /// The same, and waits for that fetch until `deadline`.
+    pub(crate) async fn fetch_now(&self, deadline: Instant) {
+        let number = self.plan(|schedule| schedule.push(Instant::now()));
+        self.wait_for(number, deadline).await;
+    }
+
     pub(crate) fn status(&self) -> Status {
         let schedule = self.schedule.borrow();
         let state = if schedule.error.is_some() {
