@@ -24,7 +24,7 @@ fn replacing_the_program_node_by_node_loses_nothing() {
     cluster.met();
     form(&cluster);
     let (written, pushes, history) = (Written::at_intervals(PAUSE), Pushes::default(), History::default());
-    // Each step is a node, and whether it goes back to the old program. A restart has no way back, and no old data to read.
+    // Each step is a node, and whether it goes back to the old program. Without an old program there is nothing to roll back to, and no old data.
     let (steps, writes): (&[_], _) = if old == binary() {
         (&[(1, false), (2, false), (3, false)], 5)
     } else {

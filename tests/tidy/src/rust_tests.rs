@@ -9,7 +9,7 @@ use std::{env, fs, thread};
 use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
 
 /// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
-/// With more on two cores each test takes longer, and its nodes and clients compute all that time.
+/// More than four on two cores only slow each other down.
 const TEST_THREADS_MIN: usize = 4;
 
 /// A script that runs the program `$0` with a tmpfs as its temporary folder.

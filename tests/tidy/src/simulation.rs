@@ -16,6 +16,9 @@ const PATIENCE_S: &str = "900";
 /// A usual run takes a third of the ready scenarios, and the new seed says which. The long run takes all.
 const SCENARIO_GROUPS: u64 = 3;
 
+/// Each run takes this scenario, as nodes of released protocols must work beside new nodes.
+const ALWAYS: &str = "rolling-upgrade";
+
 /// Runs new seeds of the standard scenario, and of ready ones. The tests have the first fixed seeds.
 pub(crate) fn seeds(depth: Depth) -> Result<(), Trouble> {
     // Drawn here, so that the summary at the end of a long log has a command that reproduces the failure.
@@ -37,7 +40,7 @@ pub(crate) fn seeds(depth: Depth) -> Result<(), Trouble> {
     }
     simulate(&["--seconds", "10"], standard_seeds, &fresh)?;
     let has_its_turn = |turn: u64| depth == Depth::Long || turn.is_multiple_of(SCENARIO_GROUPS);
-    for (_, scenario) in (drawn..).zip(scenarios()?).filter(|(turn, _)| has_its_turn(*turn)) {
+    for (_, scenario) in (drawn..).zip(scenarios()?).filter(|(turn, name)| has_its_turn(*turn) || name == ALWAYS) {
         println!("{scenario}:");
         simulate(&[&scenario], scenario_seeds, &fresh)?;
     }

@@ -7,8 +7,8 @@ use crate::{Depth, Trouble, cargo, deployments, manifests, npm, run, rust_tests,
 /// The step that builds the programs and tests that later steps run.
 pub const BUILD: &str = "build";
 
-/// The packages that ask more features of the libraries than `plimsoll` does.
-const PACKAGES_OF_TESTS: [&str; 3] = ["plimsoll-sim", "plimsoll-tests", "plimsoll-released"];
+/// The simulator and the tests ask more features of the libraries than `plimsoll` does.
+const PACKAGES_WITH_MORE_FEATURES: [&str; 3] = ["plimsoll-sim", "plimsoll-tests", "plimsoll-released"];
 
 /// One check.
 #[derive(Debug)]
@@ -112,15 +112,15 @@ fn documentation(depth: Depth) -> Result<(), Trouble> {
     doc.env("RUSTDOCFLAGS", "--deny warnings");
     doc.args(["doc", "--workspace", "--no-deps", "--locked", "--quiet", "--document-private-items"]);
     if depth == Depth::Usual {
-        // The other packages have the features of the program, so the step `shipped` has checked all that rustdoc needs.
-        doc.args(PACKAGES_OF_TESTS.iter().flat_map(|package| ["--exclude", package]));
+        // Without these, rustdoc reuses what the step `shipped` has compiled.
+        doc.args(PACKAGES_WITH_MORE_FEATURES.iter().flat_map(|package| ["--exclude", package]));
     }
     run(&mut doc)
 }
 
 /// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
 ///
-/// For each program, all our crates are checked once more. So the simulator waits for the long run.
+/// For each program, all our crates are checked once more. So only `--long` checks the simulator.
 fn shipped(depth: Depth) -> Result<(), Trouble> {
     let check = |package| run(cargo().args(["check", "--quiet", "--locked", "--package", package]));
     check("plimsoll-cli")?;
