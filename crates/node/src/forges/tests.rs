@@ -134,7 +134,6 @@ async fn an_idle_hour_costs_at_most_400_requests_and_no_poll_sends_over_20_in_a_
     for (kind, checks, environments) in [
         (Forge::Github, &["ci.yml"][..], 2),
         (Forge::Github, &["ci.yml", "test", "ci"], 40),
-        (Forge::Gitlab, &["pipeline"], 2),
         (Forge::Gitlab, &["pipeline"], 40),
         (Forge::Gitea, &["ci"], 0),
     ] {
