@@ -17,6 +17,15 @@ fn by_job(team: &Team, second: u64, commit: &str, file: &str, event: &str) -> Fa
     deployment(second, commit, "success", &json!({"log_url": log_url, "run": run}))
 }
 
+/// Merges #7, and returns the head of its branch.
+fn merge_pull_request(team: &mut Team) -> String {
+    team.trunk.git(&["switch", "--create", "topic"]);
+    let head = team.trunk.commit("Add a bucket");
+    team.trunk.git(&["switch", "main"]);
+    team.trunk.git(&["merge", "--no-ff", "--message", "Merge pull request #7 from acme/topic", "topic"]);
+    head
+}
+
 /// Asserts what both webhooks and polling make of some facts: the step in production of each commit.
 #[track_caller]
 fn assert_steps(team: &mut Team, keys: &str, facts: &[Fact], expected: [&str; 3]) {
@@ -69,10 +78,7 @@ fn with_deployed_by_only_the_named_workflows_and_tasks_deploy_and_nothing_is_in_
 #[test]
 fn a_plan_for_a_pull_request_does_not_deploy_it_also_after_its_merge() {
     let mut team = Team::at("github", &["ci.yml"]);
-    team.trunk.git(&["switch", "--create", "topic"]);
-    let planned = team.trunk.commit("Add a bucket");
-    team.trunk.git(&["switch", "main"]);
-    team.trunk.git(&["merge", "--no-ff", "--message", "Merge pull request #7 from acme/topic", "topic"]);
+    let planned = merge_pull_request(&mut team);
     let facts =
         [deployment(1, &team.commits[2], "success", &json!({})), deployment(2, &planned, "success", &json!({}))];
     assert_steps(&mut team, "", &facts, ["running"; 3]);
@@ -83,10 +89,7 @@ fn a_plan_for_a_pull_request_does_not_deploy_it_also_after_its_merge() {
 #[test]
 fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_and_a_commit_that_is_not_fetched_yet_runs() {
     let mut team = Team::at("github", &["ci.yml"]);
-    team.trunk.git(&["switch", "--create", "topic"]);
-    let planned = team.trunk.commit("Add a bucket");
-    team.trunk.git(&["switch", "main"]);
-    team.trunk.git(&["merge", "--no-ff", "--message", "Merge pull request #7 from acme/topic", "topic"]);
+    let planned = merge_pull_request(&mut team);
     team.serve(1, &team.tables("hooked", 0));
     team.deliver("hooked", &deployment(1, &team.commits[2], "success", &json!({})));
     team.until_running(&format!("acme/hooked@{}", team.commits[2]), &["production running"]);

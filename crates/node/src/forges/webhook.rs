@@ -22,6 +22,7 @@ use super::deployments::{Standing, fetch_for, standing};
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
 use super::report::{Check, Deployment, Report};
 use crate::forge_api::forge::Forge;
+use crate::forge_api::options::ForgeOptions;
 use crate::forges::state::Forges;
 use crate::http::concurrency_limits::Permit;
 use crate::http::error::ApiError;
@@ -185,15 +186,11 @@ impl<'a> Webhook<'a> {
 
     async fn record_deployment(&self, followed: &Followed, record: &Deployment) -> Result<(), ApiError> {
         let Some(options) = &followed.settings.forge else { return Ok(()) };
-        if is_polled(followed) {
+        let standing = if is_polled(followed) {
             fetch_for(followed, options, slice::from_ref(record), STATUS_WAIT_MAX).await;
-        } else if matches!(standing(followed, options, record), Standing::AwaitsGit) {
-            // No poll will judge it later, so the rate limit of fetches must not hold it back.
-            followed.fetch_now(Instant::now() + LAST_CHANCE_WAIT_MAX).await;
-        }
-        let standing = match standing(followed, options, record) {
-            Standing::AwaitsGit if !is_polled(followed) => Standing::off_the_branches(record),
-            standing => standing,
+            standing(followed, options, record)
+        } else {
+            final_standing(followed, options, record).await
         };
         Ok(self.recorder()?.deployment(followed, record, standing).await?)
     }
@@ -213,6 +210,18 @@ impl<'a> Webhook<'a> {
 /// Whether a poll will find what a delivery does not prove.
 fn is_polled(followed: &Followed) -> bool {
     followed.settings.forge.as_ref().is_some_and(|options| options.poll.is_some())
+}
+
+/// The standing of a deployment that no poll will judge later.
+async fn final_standing(followed: &Followed, options: &ForgeOptions, record: &Deployment) -> Standing {
+    if matches!(standing(followed, options, record), Standing::AwaitsGit) {
+        // This is the last chance, so the rate limit of fetches must not hold it back.
+        followed.fetch_now(Instant::now() + LAST_CHANCE_WAIT_MAX).await;
+    }
+    match standing(followed, options, record) {
+        Standing::AwaitsGit => Standing::off_the_branches(record),
+        standing => standing,
+    }
 }
 
 /// Git continues to read the branch after `wait_max`. The queue shows any error, as the forge could do nothing about it.

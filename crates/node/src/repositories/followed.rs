@@ -118,15 +118,14 @@ impl Followed {
         self.status().fetched_at.is_some_and(|fetched_at| fetched_at.since(reported_at) >= REPORT_LEAD)
     }
 
-    /// Fetches at once, as a ref is known to have changed.
-    pub(crate) fn pushed(&self) {
-        self.plan(|schedule| schedule.push(Instant::now()));
+    /// Fetches at once, as a ref is known to have changed. Returns the number of that fetch.
+    pub(crate) fn pushed(&self) -> u64 {
+        self.plan(|schedule| schedule.push(Instant::now()))
     }
 
     /// The same, and waits for that fetch until `deadline`.
     pub(crate) async fn fetch_now(&self, deadline: Instant) {
-        let number = self.plan(|schedule| schedule.push(Instant::now()));
-        self.wait_for(number, deadline).await;
+        self.wait_for(self.pushed(), deadline).await;
     }
 
     pub(crate) fn status(&self) -> Status {
