@@ -1,11 +1,10 @@
 //! The schema-driven fuzz: schemathesis against a real node, from the committed OpenAPI document.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use crate::node::{Node, TOKEN};
-use crate::{Depth, Trouble, root, run};
+use crate::{Depth, Trouble, root, run, tools};
 
 /// Which 5xx are no failures of the node, and how long it is asked to wait.
 const SETTINGS: &str = "tests/tidy/schemathesis.toml";
@@ -42,14 +41,14 @@ pub(crate) fn run_against_node(mut schemathesis: Command, program: &Path, depth:
     };
     let mut node = Node::start(program, "schema-fuzz-data")?;
     let url = node.url()?;
-    schemathesis.args(["--config-file", SETTINGS, "run", "docs/openapi.json", "--url", &url]);
+    // It writes `.schemathesis` into its working directory.
+    schemathesis.current_dir(tools::target().join("verify"));
+    schemathesis.arg("--config-file").arg(root().join(SETTINGS));
+    schemathesis.arg("run").arg(root().join("docs/openapi.json")).args(["--url", &url]);
     schemathesis.args(["--header", &format!("Authorization: Bearer {TOKEN}")]);
     // The same requests each time, so no seed and no memory of earlier runs.
     schemathesis.args(["--generation-deterministic", "--max-examples", examples]);
     schemathesis.args(["--request-timeout", ANSWER_MAX, "--exclude-checks", EXCLUDED_CHECKS]);
     schemathesis.args(EXCLUDED.iter().flat_map(|path| ["--exclude-path", path]));
-    let ran = run(&mut schemathesis);
-    // What it keeps to replay failures from; it prints how to reproduce them, too.
-    let _ = fs::remove_dir_all(root().join(".schemathesis"));
-    ran
+    run(&mut schemathesis)
 }
