@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, ConsensusOptions, ConsensusTask};
+use plimsoll_cluster::consensus::{Alone, ConsensusOptions};
 use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
 use plimsoll_store::engine::memory::Memory;
@@ -13,6 +13,7 @@ use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use tokio::task::JoinSet;
 
 use super::*;
+use crate::cluster::sole_voter;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);
@@ -44,7 +45,7 @@ impl Node {
         tokio::spawn(clock.clone().follow_alone());
         let options = ConsensusOptions { node, disk, peers, clock, forms_alone: true, seed: 1 };
         let ledger = Consensus::start(options).await.unwrap();
-        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(ledger.clone().run(task))));
+        sole_voter::spawn_tasks(&ledger, &mut tasks);
         let options = PackageOptions { classes: "brief:10m".parse().unwrap(), files_kept: DAY, ..Default::default() };
         tasks.spawn(run(ledger.clone(), || None, GracePeriod::of(&options)));
         Self { ledger, ahead, engine, _tasks: tasks }

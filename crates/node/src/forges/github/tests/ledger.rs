@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use futures_util::future::join_all;
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, ConsensusTask, Peers};
+use plimsoll_cluster::consensus::{Alone, Asking, Consensus, ConsensusOptions, Peers};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::directives::{
     Command as Directives, DirectiveId, Event, PullRequest, PullRequestState, PullRequestUrl, WriteDraft,
@@ -21,6 +21,7 @@ use plimsoll_wire::peer::ledger::Question;
 use tokio::task::JoinSet;
 
 use super::url;
+use crate::cluster::sole_voter;
 
 pub(crate) struct Ledger {
     pub(crate) consensus: Consensus,
@@ -66,7 +67,8 @@ impl Ledger {
         let options =
             ConsensusOptions { node, disk, peers, clock: NodeClock::start(clock), forms_alone: false, seed: 1 };
         let consensus = Consensus::start(options).await.unwrap();
-        let tasks = ConsensusTask::ALL.map(|task| consensus.clone().run(task)).into_iter().collect();
+        let mut tasks = JoinSet::new();
+        sole_voter::spawn_tasks(&consensus, &mut tasks);
         Self { consensus, tenant: TenantId::parse("acme").unwrap(), members, _tasks: tasks }
     }
 

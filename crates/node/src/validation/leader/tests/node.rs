@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask};
+use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions};
 use plimsoll_domain::id::{NodeId, Region, TenantId};
 use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use crate::cluster::sole_voter;
 use crate::validation::ingest::ingest_without_timeout;
 use crate::validation::leader::{self, webhooks::Webhook};
 use crate::validation::queue_handle::QueueHandle;
@@ -43,7 +44,7 @@ impl Node {
         let options =
             ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
         let ledger = Consensus::start(options).await.unwrap();
-        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(ledger.clone().run(task))));
+        sole_voter::spawn_tasks(&ledger, &mut tasks);
 
         let defaults = QueueSettings::new(TenantId::parse("acme").unwrap(), QueueName::parse("web/main").unwrap());
         let settings = QueueSettings { deadline, poll: None, ..defaults };
