@@ -36,18 +36,19 @@ fn the_same_seed_gives_an_identical_run_with_validation_queues() {
 fn after_a_partition_all_nodes_agree_on_where_each_change_is() {
     let folder = tempfile::TempDir::new().unwrap();
     let trace = folder.path().join("trace").display().to_string();
+    let mut missing = vec!["asked_for", "tracked", "merged", "validated", "packaged", "running"];
     // Any change of the node's timing gives a seed another run, and some runs package nothing.
-    let mut compared = String::new();
     for seed in ["4", "5"] {
         let output = simulate(&["run", "where", "--seed", seed, "--trace", &trace]);
         assert!(output.status.success(), "{}", text(&output));
-        compared.extend(
-            std::fs::read_to_string(&trace).unwrap().lines().filter(|line| line.contains("where a pull request is")),
-        );
+        let trace = std::fs::read_to_string(&trace).unwrap();
+        let compared: String = trace.lines().filter(|line| line.contains("where a pull request is")).collect();
+        missing.retain(|kind| !compared.contains(&format!("kind: {kind:?}")));
+        if missing.is_empty() {
+            return;
+        }
     }
-    for kind in ["asked_for", "tracked", "merged", "validated", "packaged", "running"] {
-        assert!(compared.contains(&format!("kind: {kind:?}")), "no answer has the step {kind}");
-    }
+    panic!("no answer has the steps {missing:?}");
 }
 
 #[test]
