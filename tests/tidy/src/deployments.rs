@@ -54,5 +54,6 @@ pub(crate) fn check_regions(program: &Path) -> Result<(), Trouble> {
 fn pytest(python: &Python, tests: &str, path: &OsStr, program: &Path) -> Result<(), Trouble> {
     let mut pytest = python.program("pytest");
     pytest.args(["--quiet", "-rs", "-p", "no:cacheprovider", tests]).current_dir(root());
-    run(pytest.env("PATH", path).env("PYTHONDONTWRITEBYTECODE", "1").env("PLIMSOLL_TEST_BINARY", program))
+    pytest.env("PYTHONPYCACHEPREFIX", tools::target().join("pycache"));
+    run(pytest.env("PATH", path).env("PLIMSOLL_TEST_BINARY", program))
 }

@@ -88,7 +88,9 @@ impl Python {
         let lacking = |what: &str| Trouble::NotRun(format!("{name} needs {what}"));
         run(Command::new("python3").args(["-m", "venv"]).arg(&python.0))
             .map_err(|_| lacking("python3 with its venv module"))?;
-        run(python.program("pip").args(["install", "--quiet", "--disable-pip-version-check"]).args(packages))
+        // Python compiles the few modules that are used when it imports them.
+        let install = ["install", "--quiet", "--disable-pip-version-check", "--no-compile"];
+        run(python.program("pip").args(install).args(packages))
             .map_err(|_| lacking("a Python package index that can be reached"))?;
         // Half an installation is done again.
         fs::write(&installed, packages.concat()).map_err(|error| Trouble::Failed(error.to_string()))?;
