@@ -72,7 +72,7 @@ pub static STEPS: [Step; 18] = [
     Step::new(Lane::Computing, "lints", "clippy", lints),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),
-    Step::new(Lane::Computing, "fuzz-targets", "the fuzz targets compile", fuzz_targets),
+    Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
     Step::new(Lane::Computing, "planted", "the simulation finds the planted bugs", simulation::planted_bugs).long(),
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
@@ -127,12 +127,18 @@ fn shipped(depth: Depth) -> Result<(), Trouble> {
     if depth == Depth::Long { check("plimsoll-sim") } else { Ok(()) }
 }
 
-/// The targets are run, over their corpora, among the tests; here they only have to build as a fuzzer builds them.
-fn fuzz_targets(_: Depth) -> Result<(), Trouble> {
+/// The tests compile and run the targets. Only the long run checks the fuzzer's programs, which are one line each.
+fn fuzz_targets(depth: Depth) -> Result<(), Trouble> {
+    let package = ["--quiet", "--locked", "--manifest-path", "tests/fuzz/Cargo.toml"];
+    if depth == Depth::Usual {
+        return run(cargo().arg("fetch").args(package));
+    }
     // Nothing is linked, so the fuzzer's own C++ need not be compiled: a library is named instead, and never opened.
     run(cargo()
         .env("CUSTOM_LIBFUZZER_PATH", tools::target().join("libfuzzer.a"))
-        .args(["check", "--quiet", "--locked", "--manifest-path", "tests/fuzz/Cargo.toml", "--target-dir"])
+        .arg("check")
+        .args(package)
+        .arg("--target-dir")
         .arg(tools::target()))
 }
 
