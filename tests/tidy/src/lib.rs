@@ -5,6 +5,7 @@
 #![expect(clippy::print_stdout, reason = "these are programs for a terminal")]
 
 mod deployments;
+pub mod lints;
 mod manifests;
 mod node;
 mod npm;
@@ -94,6 +95,8 @@ pub fn cargo() -> Command {
             cargo.env_remove(name);
         }
     }
+    // `.ci/run` sets it for the tests. Other builds would only repeat the lints.
+    cargo.env_remove(lints::WRAPPER);
     cargo
 }
 

@@ -1,12 +1,13 @@
 //! The tests in Rust: those of `cargo test`, and the slower ones that it leaves out.
 //!
-//! The slower ones are started without cargo, which would wait for the lock on the target folder while the lints run.
+//! The slower ones are started without cargo, which would wait for the lock on the target folder while other steps compile.
 
 use std::num::NonZero;
 use std::process::Command;
 use std::{env, fs, thread};
 
-use crate::{Depth, Trouble, cargo, not_run_file, root, run, succeeds, tools};
+use crate::lints::cargo_with_clippy;
+use crate::{Depth, Trouble, not_run_file, root, run, succeeds, tools};
 
 /// The least number of end-to-end tests that run at a time: most wait for a node more than they compute.
 /// More than four on two cores only slow each other down.
@@ -33,20 +34,24 @@ const GIT: Suite = Suite { name: "git", folder: "crates/scm" };
 
 /// What a newcomer runs.
 pub(crate) fn quick(_: Depth) -> Result<(), Trouble> {
-    run(cargo().args(["test", "--locked", "--no-fail-fast"]))
+    run(cargo_with_clippy().args(["test", "--locked", "--no-fail-fast"]))
+}
+
+/// Builds all libraries, programs and suites, also those that `cargo test` leaves out.
+pub(crate) fn build_command() -> Command {
+    let mut build = cargo_with_clippy();
+    build.args(["build", "--locked", "--quiet", "--lib", "--bins", "--test", "*"]);
+    build
 }
 
 /// Builds the programs and the suites, and gives each suite a name without a hash.
 pub(crate) fn build(_: Depth) -> Result<(), Trouble> {
-    let suites = [END_TO_END, SIMULATOR, GIT];
-    let mut build = cargo();
-    build.args(["build", "--locked", "--quiet", "--lib", "--bins"]);
-    build.args(suites.iter().flat_map(|suite| ["--test", suite.name]));
+    let mut build = build_command();
     run(&mut build)?;
     let failed = |error: std::io::Error| Trouble::Failed(format!("the tests cannot be found: {error}"));
     let messages = build.args(["--message-format", "json"]).output().map_err(failed)?.stdout;
     let messages = String::from_utf8_lossy(&messages);
-    for Suite { name, .. } in suites {
+    for Suite { name, .. } in [END_TO_END, SIMULATOR, GIT] {
         let mut programs = messages.split("\"executable\":\"").skip(1).filter_map(|rest| rest.split('"').next());
         let program = programs.find(|path| path.contains(&format!("/deps/{name}-")));
         let program = program.ok_or_else(|| Trouble::Failed(format!("cargo has not built the test {name}")))?;

@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_named_step_gets_a_build_only_if_it_needs_one() {
-        assert_eq!(names("lints format").unwrap(), ["format", "lints"]);
+        assert_eq!(names("format lints").unwrap(), ["lints", "format"]);
         assert_eq!(names("console").unwrap(), ["build", "console"]);
     }
 

@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::{Depth, Trouble, cargo, deployments, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools};
+use crate::{
+    Depth, Trouble, cargo, deployments, lints, manifests, npm, run, rust_tests, schema_fuzz, simulation, tools,
+};
 
 /// The step that builds the programs and tests that later steps run.
 pub const BUILD: &str = "build";
@@ -32,7 +34,7 @@ pub struct Step {
 pub enum Lane {
     /// Before all others.
     First,
-    /// Keeps all cores busy. Only this lane compiles, as cargo locks the target folder.
+    /// Keeps all cores busy. Of the parallel lanes only this one compiles, as cargo locks the target folder.
     Computing,
     /// Runs nodes, real or simulated.
     EndToEnd,
@@ -68,8 +70,8 @@ impl Step {
 pub static STEPS: [Step; 18] = [
     Step::new(Lane::First, "test", "`cargo test`", rust_tests::quick),
     Step::new(Lane::First, BUILD, "the programs and the slower tests compile", rust_tests::build),
+    Step::new(Lane::First, "lints", "clippy", lints::check),
     Step::new(Lane::Computing, "format", "rustfmt", format),
-    Step::new(Lane::Computing, "lints", "clippy", lints),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
@@ -97,14 +99,6 @@ fn program() -> PathBuf {
 
 fn format(_: Depth) -> Result<(), Trouble> {
     run(cargo().args(["fmt", "--all", "--check"]))
-}
-
-fn lints(_: Depth) -> Result<(), Trouble> {
-    let lint = |targets: &[&str]| {
-        run(cargo().args(["clippy", "--locked", "--quiet"]).args(targets).args(["--", "--deny", "warnings"]))
-    };
-    // `--all-targets` leaves out the suites that `cargo test` does not run, and overrides `--test`.
-    lint(&["--all-targets"]).and(lint(&["--test", "e2e", "--test", "simulator"]))
 }
 
 fn documentation(depth: Depth) -> Result<(), Trouble> {

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use plimsoll_tidy::lints::cargo_with_clippy;
 use plimsoll_tidy::{Trouble, cargo, run};
 
 fn main() -> ExitCode {
@@ -15,5 +16,6 @@ fn tidy_up() -> Result<(), Trouble> {
     run(cargo().args(["fmt", "--all"]))?;
     // The tests of the program have the reference of its commands.
     let golden_tests = ["test", "--quiet", "--test", "e2e", "--bin", "plimsoll", "golden"];
-    run(cargo().env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
+    // `cargo verify` usually follows, and reuses this build.
+    run(cargo_with_clippy().env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
 }

@@ -9,6 +9,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 use std::{env, thread};
@@ -59,8 +60,10 @@ fn verify(Selection { steps, depth }: &Selection) -> io::Result<ExitCode> {
     let begun = Instant::now();
     fs::create_dir_all(tools::target().join("verify"))?;
     File::create(not_run_file())?;
+    // The step `build` replaces this program, and the system then reports its path as deleted.
+    let worker = env::current_exe()?;
     let run_lane = |lane: Lane, output: Output| -> io::Result<Vec<Outcome>> {
-        steps.iter().filter(|step| step.lane == lane).map(|step| run_step(step, *depth, output)).collect()
+        steps.iter().filter(|step| step.lane == lane).map(|step| run_step(&worker, step, *depth, output)).collect()
     };
     let mut outcomes = run_lane(Lane::First, Output::Live)?;
     let is_built = outcomes.iter().all(|outcome| outcome.name != steps::BUILD || outcome.result.is_ok());
@@ -89,7 +92,7 @@ enum Output {
     AtTheEnd,
 }
 
-fn run_step(step: &Step, depth: Depth, output: Output) -> io::Result<Outcome> {
+fn run_step(worker: &Path, step: &Step, depth: Depth, output: Output) -> io::Result<Outcome> {
     let (begun, name) = (Instant::now(), step.name);
     let log_path = tools::target().join(format!("verify/{name}.log"));
     println!("── {name}: {}", step.meaning);
@@ -98,7 +101,7 @@ fn run_step(step: &Step, depth: Depth, output: Output) -> io::Result<Outcome> {
     let (reader, writer) = io::pipe()?;
     let mut child = Command::new("nice")
         .args(["-n", niceness])
-        .arg(env::current_exe()?)
+        .arg(worker)
         .arg(WORK)
         .args(depth.flag())
         .arg(name)
