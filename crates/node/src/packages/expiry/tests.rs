@@ -4,12 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, ConsensusOptions};
-use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::ledger::packages::{CreateDraft, PackageId, Reason};
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::engine::{Batch, Direction, Engine as _, KeyRange, Table};
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use tokio::task::JoinSet;
 
 use super::*;
@@ -29,23 +26,17 @@ struct Node {
 
 impl Node {
     async fn start() -> Self {
-        let engine = Memory::new();
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(engine.clone())).unwrap());
-        let mut tasks = JoinSet::new();
-        tasks.spawn(work.run_as_task(|| async {}));
+        let (engine, mut tasks) = (Memory::new(), JoinSet::new());
         let (begun, ahead) = (Instant::now(), Arc::new(AtomicU64::new(0)));
         let set = Arc::clone(&ahead);
         let wall_clock = Arc::new(move || {
             let time = UnixNanos::new(1_776_000_000_000_000_000).after(begun.elapsed());
             time.after(Duration::from_secs(set.load(Ordering::Relaxed)))
         });
-        let node = NodeId::new(1);
-        let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
         let clock = NodeClock::start(wall_clock);
         tokio::spawn(clock.clone().follow_alone());
-        let options = ConsensusOptions { node, disk, peers, clock, forms_alone: true, seed: 1 };
-        let ledger = Consensus::start(options).await.unwrap();
-        sole_voter::spawn_tasks(&ledger, &mut tasks);
+        let options = sole_voter::options(engine.clone(), clock, &mut tasks);
+        let ledger = sole_voter::start(options, &mut tasks).await;
         let options = PackageOptions { classes: "brief:10m".parse().unwrap(), files_kept: DAY, ..Default::default() };
         tasks.spawn(run(ledger.clone(), || None, GracePeriod::of(&options)));
         Self { ledger, ahead, engine, _tasks: tasks }

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions, ConsensusTask, SubmitError};
-use plimsoll_domain::id::{ArtifactId, NodeId, Region, TenantId};
+use plimsoll_cluster::consensus::{Consensus, SubmitError};
+use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::ledger::directives::{self, DirectiveId, PullRequestState, PullRequestUrl, WriteDraft};
 use plimsoll_domain::ledger::environments::{self, EnvironmentName, Target};
 use plimsoll_domain::ledger::packages::{self, CreateDraft, Manifest, PackageId, Reason, Retention, Subject, Texts};
@@ -16,7 +16,6 @@ use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Submission};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;
 use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::options::{Options, WallClock};
 use plimsoll_store::projection::{Post, Projections};
 use plimsoll_wire::http::v1::Whereabouts;
@@ -24,6 +23,7 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::cluster::sole_voter;
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::environments::view::Environments;
 use crate::repositories::all::Repositories;
@@ -142,19 +142,14 @@ fn recent<Item: Clone>(items: &[Item], age: usize) -> Option<Item> {
 
 impl History {
     pub(super) async fn start() -> Self {
-        let (mut tasks, node, tenant) = (JoinSet::new(), NodeId::new(1), TenantId::parse("acme").unwrap());
+        let (mut tasks, node, tenant) = (JoinSet::new(), sole_voter::NODE, TenantId::parse("acme").unwrap());
         let wall_clock: WallClock = Arc::new(|| NOW);
         let (fresh, options) = (StoredIdentity { node, incarnation: 1 }, Options::unlimited(Arc::clone(&wall_clock)));
         let (projections, writer) = Projections::open(Arc::new(Memory::new()), fresh, &options).unwrap();
         tasks.spawn(writer.run_as_tasks(|| async {}));
 
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
-        tasks.spawn(work.run_as_task(|| async {}));
-        let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
-        let options =
-            ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
-        let consensus = Consensus::start(options).await.unwrap();
-        ConsensusTask::ALL.into_iter().for_each(|task| drop(tasks.spawn(consensus.clone().run(task))));
+        let options = sole_voter::options(Memory::new(), NodeClock::start(wall_clock), &mut tasks);
+        let consensus = sole_voter::start(options, &mut tasks).await;
 
         let (repository, (stop, stopping)) = (Arc::new(FakeRepository::default()), watch::channel(false));
         let setup = |queue: usize| {

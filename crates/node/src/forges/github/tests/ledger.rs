@@ -14,7 +14,6 @@ use plimsoll_domain::ledger::directives::{
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, EventBody, Expected, Sequence};
 use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::options::WallClock;
 use plimsoll_wire::peer::NEWEST;
 use plimsoll_wire::peer::ledger::Question;
@@ -58,17 +57,11 @@ impl Ledger {
     }
 
     pub(super) async fn without_leader(clock: WallClock) -> Self {
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
-        tokio::spawn(work.run_as_task(|| std::future::ready(())));
-        let node = NodeId::new(1);
-        let alone = Alone { node, region: Region::parse("eu").unwrap() };
-        let members = Arc::new(Members { alone, version: NEWEST.into() });
-        let peers = Arc::<Members>::clone(&members);
-        let options =
-            ConsensusOptions { node, disk, peers, clock: NodeClock::start(clock), forms_alone: false, seed: 1 };
-        let consensus = Consensus::start(options).await.unwrap();
         let mut tasks = JoinSet::new();
-        sole_voter::spawn_tasks(&consensus, &mut tasks);
+        let members = Arc::new(Members { alone: sole_voter::alone(), version: NEWEST.into() });
+        let usual = sole_voter::options(Memory::new(), NodeClock::start(clock), &mut tasks);
+        let options = ConsensusOptions { peers: Arc::<Members>::clone(&members), forms_alone: false, ..usual };
+        let consensus = sole_voter::start(options, &mut tasks).await;
         Self { consensus, tenant: TenantId::parse("acme").unwrap(), members, _tasks: tasks }
     }
 

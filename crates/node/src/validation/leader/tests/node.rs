@@ -4,13 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_cluster::clock::NodeClock;
-use plimsoll_cluster::consensus::{Alone, Consensus, ConsensusOptions};
-use plimsoll_domain::id::{NodeId, Region, TenantId};
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::validation::{QueueName, Request, RequestState};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_scm::FakeRepository;
 use plimsoll_store::engine::memory::Memory;
-use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_store::options::WallClock;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -37,14 +35,9 @@ pub(super) struct Node {
 impl Node {
     /// The leader's tasks do not run yet.
     pub(super) async fn start(wall_clock: WallClock, runner: Option<Arc<dyn Runner>>, deadline: Duration) -> Self {
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
-        let (mut tasks, node) = (JoinSet::new(), NodeId::new(1));
-        tasks.spawn(work.run_as_task(|| async {}));
-        let peers = Arc::new(Alone { node, region: Region::parse("eu").unwrap() });
-        let options =
-            ConsensusOptions { node, disk, peers, clock: NodeClock::start(wall_clock), forms_alone: true, seed: 1 };
-        let ledger = Consensus::start(options).await.unwrap();
-        sole_voter::spawn_tasks(&ledger, &mut tasks);
+        let mut tasks = JoinSet::new();
+        let options = sole_voter::options(Memory::new(), NodeClock::start(wall_clock), &mut tasks);
+        let ledger = sole_voter::start(options, &mut tasks).await;
 
         let defaults = QueueSettings::new(TenantId::parse("acme").unwrap(), QueueName::parse("web/main").unwrap());
         let settings = QueueSettings { deadline, poll: None, ..defaults };
