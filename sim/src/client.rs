@@ -108,6 +108,13 @@ impl Answer {
         let kind = self.body["type"].as_str().unwrap_or_default();
         kind.rsplit(':').next().unwrap_or_default()
     }
+
+    /// Whether it is an answer to a write of the ledger after which clients take for certain that the write has no effect.
+    pub(crate) fn says_nothing_was_stored(&self) -> bool {
+        let is_unavailable =
+            matches!(self.problem(), "no-majority" | "ledger-not-formed" | "product-unavailable" | "not-ready");
+        (400..500).contains(&self.status) || is_unavailable
+    }
 }
 
 /// Asks a node once.

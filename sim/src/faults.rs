@@ -107,6 +107,31 @@ pub enum Fault {
         /// The newest; `None` for all it can.
         newest: Option<u16>,
     },
+    /// For a time, bytes from one host to another are held up. Then they all arrive, also if their sender has closed the connection.
+    Late {
+        /// The sender.
+        from: HostNumber,
+        /// The receiver.
+        to: HostNumber,
+        /// For how long, in milliseconds.
+        by_ms: u64,
+    },
+    /// The power goes, and the store and the ledger are as the last backup has them. The operator forgets `--restored`.
+    RollBack(HostNumber),
+    /// An admin removes the member on a host while it is down, and asks again for as long as that is refused.
+    Remove {
+        /// The host that receives the requests.
+        host: HostNumber,
+        /// The member to remove.
+        member: HostNumber,
+    },
+    /// From its next start on the node runs with `--only projections`, or whole again.
+    OnlyProjections {
+        /// The host.
+        host: HostNumber,
+        /// Whether it has the flag.
+        is_on: bool,
+    },
 }
 
 impl fmt::Display for Fault {
@@ -143,6 +168,11 @@ impl fmt::Display for Fault {
             Self::Forget { host, member } => write!(formatter, "n{host} forgets n{member}"),
             Self::Version { host, newest: Some(newest) } => write!(formatter, "n{host} speaks up to version {newest}"),
             Self::Version { host, newest: None } => write!(formatter, "n{host} speaks all versions"),
+            Self::Late { from, to, by_ms } => write!(formatter, "bytes from n{from} to n{to} wait for {by_ms} ms"),
+            Self::RollBack(host) => write!(formatter, "roll n{host} back to its backup, with its ledger"),
+            Self::Remove { host, member } => write!(formatter, "n{host} removes n{member}"),
+            Self::OnlyProjections { host, is_on: true } => write!(formatter, "n{host} runs only projections"),
+            Self::OnlyProjections { host, is_on: false } => write!(formatter, "n{host} runs whole"),
         }
     }
 }

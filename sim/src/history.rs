@@ -5,6 +5,7 @@ pub(crate) mod git_log;
 pub mod ledger;
 pub mod packages;
 pub(crate) mod projects;
+pub(crate) mod readiness;
 pub(crate) mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use self::followed::Followed;
 use self::git_log::GitLogs;
 use self::ledger::LedgerSeen;
 use self::packages::PackagesSeen;
+use self::readiness::Readiness;
 use crate::client::Answer;
 use crate::scenario::Measure;
 
@@ -50,7 +52,7 @@ impl Outcome {
     pub fn of(answer: &Answer) -> Self {
         match (answer.status, answer.problem()) {
             (200 | 201 | 204, _) | (504, "under-replicated") => Self::Stands,
-            (500, _) | (503, "not-ready" | "storage-failed") => Self::Unknown,
+            (500, _) | (503, "storage-failed") => Self::Unknown,
             (status, problem) => {
                 let is_final = (400..500).contains(&status) && status != 429;
                 Self::Refused { problem: format!("{status} {problem}"), is_final }
@@ -194,6 +196,15 @@ pub(crate) struct Attempt {
     pub(crate) has_succeeded: bool,
 }
 
+/// A write to a directive whose only attempt got an answer that says that nothing was stored.
+#[derive(Debug, Clone)]
+pub(crate) struct Refused {
+    /// The text of the directive, which no other write has.
+    pub(crate) text: String,
+    /// The status and the name of the problem.
+    pub(crate) problem: String,
+}
+
 /// The observations of all clients of a run.
 #[derive(Debug, Default)]
 pub struct History {
@@ -201,6 +212,8 @@ pub struct History {
     git_logs: Mutex<GitLogs>,
     followed: Mutex<Followed>,
     attempts: Mutex<Vec<Attempt>>,
+    readiness: Mutex<Readiness>,
+    refusals: Mutex<Vec<Refused>>,
     /// Clients that have come to an end: no more is posted.
     ended: AtomicUsize,
 }
@@ -221,6 +234,14 @@ impl History {
 
     pub(crate) fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
         self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn readiness(&self) -> MutexGuard<'_, Readiness> {
+        self.readiness.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn refusals(&self) -> MutexGuard<'_, Vec<Refused>> {
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A client has come to its end.

@@ -1,5 +1,7 @@
 //! A host: a node of the product, with a disk that outlives it, a clock that may be wrong, and nothing of its own.
 
+mod options;
+
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,22 +9,20 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use plimsoll_domain::id::{NodeId, Region};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_node::config::{Config, SEEDS_MAX, SETTINGS, Sources};
 use plimsoll_node::node::{Node, NodeOptions, RunningNode};
 use plimsoll_node::platform::{DateHeader, LedgerStorage, Network, Platform, Security, Writing};
 use plimsoll_node::repositories::RepositorySetup;
 use plimsoll_node::validation::{QueueSetup, ValidationSetup};
-use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use self::options::{dead_members, options};
 pub use crate::client::TOKEN;
 use crate::clock::HostClock;
 use crate::disk::{Disk, Files};
 use crate::history::Store;
-use crate::net::{HTTP_PORT, PEER_PORT, Port, Weather, Wires, address_of};
+use crate::net::{HTTP_PORT, PEER_PORT, Port, Weather, Wires};
 use crate::scenario::Scenario;
 
 /// The API token of another tenant, which must see none of the clients' data.
@@ -59,12 +59,13 @@ pub struct Host {
 
 struct State {
     disk: Mutex<Disk>,
-    /// That of the ledger, which is never replaced.
+    /// The first disk of the ledger.
     ledger: Disk,
+    /// The disk that has taken its place in the latest rollback.
+    rolled_back_ledger: Mutex<Option<Disk>>,
     /// Where the bytes of packages are, if there are some.
     files: Option<Files>,
-    /// A copy of a disk, and the node it is of.
-    backup: Mutex<Option<(String, Disk)>>,
+    backup: Mutex<Option<Backup>>,
     clock: Mutex<HostClock>,
     /// When a node first started here with a wrong clock.
     first_wrong_start: OnceLock<Duration>,
@@ -78,11 +79,20 @@ struct State {
     was_restored: AtomicBool,
     has_left: AtomicBool,
     is_doomed: AtomicBool,
+    runs_only_projections: AtomicBool,
+    has_run_whole: AtomicBool,
     stop: watch::Sender<bool>,
     /// The id of the node that was started last.
     node: Mutex<String>,
     /// Ids of nodes that were here, and are no members any more.
     gone: Mutex<BTreeSet<String>>,
+}
+
+/// Copies of the disks of a node.
+struct Backup {
+    node: String,
+    store: Disk,
+    ledger: Disk,
 }
 
 /// A lock that is never held across anything that can panic.
@@ -118,6 +128,7 @@ impl Host {
             state: Arc::new(State {
                 disk: Mutex::new(Disk::new(scenario.settings.disk)),
                 ledger: Disk::new(scenario.settings.disk),
+                rolled_back_ledger: Mutex::default(),
                 files: scenario.needs_files().then(Files::new).transpose()?,
                 backup: Mutex::default(),
                 clock: Mutex::default(),
@@ -131,6 +142,8 @@ impl Host {
                 was_restored: AtomicBool::default(),
                 has_left: AtomicBool::default(),
                 is_doomed: AtomicBool::default(),
+                runs_only_projections: AtomicBool::default(),
+                has_run_whole: AtomicBool::default(),
                 stop: watch::channel(false).0,
                 node: Mutex::default(),
                 gone: Mutex::default(),
@@ -154,10 +167,14 @@ impl Host {
         lock(&self.state.disk).clone()
     }
 
-    /// The disk of its ledger.
+    /// The disk of its ledger, until a rollback replaces it.
     #[must_use]
     pub fn ledger_disk(&self) -> &Disk {
         &self.state.ledger
+    }
+
+    pub(crate) fn current_ledger_disk(&self) -> Disk {
+        lock(&self.state.rolled_back_ledger).clone().unwrap_or_else(|| self.state.ledger.clone())
     }
 
     /// The disk with the bytes of packages.
@@ -183,22 +200,57 @@ impl Host {
         self.replace_disk(Disk::new(self.scenario.settings.disk));
     }
 
-    /// Copies what a power cut would leave on the disk.
+    /// Copies what a power cut would leave on the disks.
     pub fn back_up(&self) {
-        *lock(&self.state.backup) = Some((self.node_id(), self.disk().backup()));
+        let ledger = self.current_ledger_disk().backup();
+        *lock(&self.state.backup) = Some(Backup { node: self.node_id(), store: self.disk().backup(), ledger });
+    }
+
+    /// Another copy of the last backup, unless its node is no member any more.
+    fn usable_backup(&self) -> Option<Backup> {
+        let backup = lock(&self.state.backup);
+        let Backup { node, store, ledger } = backup.as_ref()?;
+        let is_member = !lock(&self.state.gone).contains(node);
+        is_member.then(|| Backup { node: node.clone(), store: store.backup(), ledger: ledger.backup() })
     }
 
     /// Puts a disk in that is as the last backup; empty, where there is none of a node that is still a member.
     pub fn restore(&self) {
-        let backup = lock(&self.state.backup).as_ref().map(|(node, disk)| (node.clone(), disk.backup()));
-        match backup.filter(|(node, _)| !lock(&self.state.gone).contains(node)) {
-            Some((node, disk)) => {
+        match self.usable_backup() {
+            Some(Backup { node, store, .. }) => {
                 *lock(&self.state.node) = node;
                 self.state.was_restored.store(true, Ordering::Relaxed);
-                self.replace_disk(disk);
+                self.replace_disk(store);
             }
             None => self.wipe(),
         }
+    }
+
+    /// Like [`Host::restore`], and puts the ledger back too.
+    pub(crate) fn roll_back(&self) {
+        if let Some(Backup { ledger, .. }) = self.usable_backup() {
+            *lock(&self.state.rolled_back_ledger) = Some(ledger);
+        }
+        self.restore();
+    }
+
+    /// Whether its node has `--only projections` from its next start on.
+    pub(crate) fn set_only_projections(&self, is_on: bool) {
+        self.state.runs_only_projections.store(is_on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn runs_only_projections(&self) -> bool {
+        self.state.runs_only_projections.load(Ordering::Relaxed)
+    }
+
+    /// Whether its node may have a seat in the ledger that it does not use.
+    pub(crate) fn has_closed_ledger(&self) -> bool {
+        self.runs_only_projections() && self.state.has_run_whole.load(Ordering::Relaxed)
+    }
+
+    /// How often a node was started here.
+    pub(crate) fn starts(&self) -> u64 {
+        self.state.starts.load(Ordering::Relaxed)
     }
 
     /// Whether a node here was ever put back from a backup.
@@ -338,7 +390,13 @@ impl Host {
         let mut validation = ValidationSetup::default();
         validation.queues.clone_from(&self.queues);
         validation.repositories.extend(self.repository.clone());
-        let node = Node::start_with(options, self.platform().await?, validation).await?;
+        let platform = self.platform().await?;
+        let node = if self.runs_only_projections() {
+            Node::start_only_projections(options, platform, validation, false).await?
+        } else {
+            self.state.has_run_whole.store(true, Ordering::Relaxed);
+            Node::start_with(options, platform, validation).await?
+        };
         *lock(&self.state.node) = node.node_id().to_string();
         Ok(node)
     }
@@ -377,7 +435,7 @@ impl Host {
             bucket: None,
             ledger: Some(LedgerStorage {
                 log_kept: LEDGER_LOG_KEPT,
-                ..LedgerStorage::over(self.state.ledger.ledger_engine()?)
+                ..LedgerStorage::over(self.current_ledger_disk().ledger_engine()?)
             }),
             free_bytes: Arc::new(move || low.is_low.load(Ordering::Relaxed).then_some(0)),
             writing: Writing::Tasks(Arc::new(sync)),
@@ -394,50 +452,3 @@ impl Host {
         })
     }
 }
-
-/// Members that never respond.
-fn dead_members(count: u8) -> impl Iterator<Item = RosterEntry> {
-    let member = |number| Member {
-        node: NodeId::new(number),
-        incarnation: number,
-        generation: number,
-        region: Region::parse("gone-away").expect("a region"),
-        peer: address_of(u8::MAX, PEER_PORT).to_string(),
-        http: address_of(u8::MAX, HTTP_PORT).to_string(),
-        software: String::new(),
-        versions: SPOKEN,
-    };
-    (1..=u64::from(count)).map(move |number| RosterEntry { member: member(number), gone: false })
-}
-
-/// What the node of a host is told.
-fn options(number: u8, region: &str, scenario: &Scenario) -> anyhow::Result<NodeOptions> {
-    let here = scenario.region_of(number);
-    let is_told = |other: &u8| *other != number && (!here.is_apart || scenario.region_of(*other).is_apart);
-    let others = (1..=scenario.nodes()).filter(is_told);
-    let seeds: Vec<String> = others.map(|other| address_of(other, PEER_PORT).to_string()).take(SEEDS_MAX).collect();
-    let mut flags = vec![
-        ("peer_listen", address_of(number, PEER_PORT).to_string()),
-        ("seed", seeds.join(",")),
-        ("region", region.to_owned()),
-        // What it is without being said depends on the data directory of this machine.
-        ("cache_mib", CACHE_MIB.to_owned()),
-    ];
-    if here.is_unreachable {
-        flags.push(("advertise", address_of(number, UNHEARD_PORT).to_string()));
-    }
-    for setting in SETTINGS {
-        if let Some(value) = scenario.settings.product.get(setting.key) {
-            flags.push((setting.key, value.clone()));
-        }
-    }
-    let tokens = format!("acme:{TOKEN}:read+write+admin,spy:{SPY}:read+write");
-    let variables = vec![("PLIMSOLL_TOKENS".to_owned(), tokens)];
-    Ok(Config::load(&Sources { file: None, variables, flags })?.node_options())
-}
-
-/// A port without a listener.
-const UNHEARD_PORT: u16 = PEER_PORT + 1;
-
-/// What a node has for caches, if the scenario does not say. It does not follow the defaults, so that a seed keeps its run.
-const CACHE_MIB: &str = "96";

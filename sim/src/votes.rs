@@ -67,6 +67,11 @@ impl Visit for Vote {
     }
 }
 
+/// A node that starts on an old copy of its disk no longer knows its votes, so it cannot be held to them.
+pub(crate) fn forget_all() {
+    VOTES.take();
+}
+
 /// Runs something on this thread, and returns with it all votes of it.
 pub(crate) fn counted<T>(run: impl FnOnce() -> T) -> (T, Vec<Vote>) {
     VOTES.take();

@@ -1,10 +1,13 @@
 //! Clients as in life, near each node: an emitter that posts, retries and retires, a reader and a watcher of cursors, an importer, a
-//! follower of the change feed, a tracker of git logs, an author of directives, a producer of packages, and an unauthorized client.
+//! follower of the change feed, a tracker of git logs, an author of directives and a contender for them, a producer of packages, an
+//! unauthorized client, and a monitor.
 
 mod author;
+mod contender;
 mod emitter;
 mod follower;
 mod importer;
+mod prober;
 mod producer;
 mod reader;
 mod stranger;
@@ -59,6 +62,8 @@ impl Clients {
             self.each("stranger", STRANGERS, stranger::look),
             self.each("tracker", tracker::rate(&self), tracker::track),
             self.each("follower", follower::rate(&self), follower::follow),
+            self.each("contender", contender::rate(&self), contender::contend),
+            self.each("prober", prober::rate(&self), prober::probe),
         );
         self.history.client_ended();
     }

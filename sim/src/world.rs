@@ -20,7 +20,9 @@ use turmoil::{Builder, Sim};
 use crate::faults::{Event, Fault};
 use crate::history::History;
 use crate::host::Host;
-use crate::invariants::{Run, available, broken, broken_in_logs, fenced, green, is_retired, reported, timely};
+use crate::invariants::{
+    Run, available, broken, broken_in_logs, fenced, green, is_retired, ready, refused, reported, timely,
+};
 use crate::net::{Weather, host_of};
 use crate::plan::Plan;
 use crate::trace::set_now;
@@ -184,7 +186,7 @@ fn judged(
         drift_max: fenced::drift_max_with(tick::of(&plan.scenario), drift_max),
         copies: found.copies,
         ledgers: found.ledgers,
-        is_ledger_recovered: found.is_recovered,
+        is_ledger_recovered: found.is_recovered || found.may_lack_writes,
         votes,
         seen,
         ..Run::default()
@@ -200,6 +202,10 @@ fn judged(
     verdict.broken.extend(of_stamps.map(|what| Broken { promise: "timely", what }));
     let of_attempts = available::broken(plan, &history.attempts()).into_iter();
     verdict.broken.extend(of_attempts.map(|what| Broken { promise: "available", what }));
+    let of_probes = ready::broken(&plan.faults, &history.readiness(), &history.attempts()).into_iter();
+    verdict.broken.extend(of_probes.map(|what| Broken { promise: "ready", what }));
+    let of_refusals = refused::broken(&run, &history.refusals()).into_iter();
+    verdict.broken.extend(of_refusals.map(|what| Broken { promise: "refused", what }));
     let of_follower = std::mem::take(&mut history.followed().broken).into_iter();
     verdict.broken.extend(of_follower.map(|what| Broken { promise: "followed", what }));
     let of_queues = found.queues.iter().flat_map(|queue| green::broken(&run, queue));

@@ -55,11 +55,21 @@ pub enum Kind {
     Replace,
     /// A bit flips in a file of a package.
     FlipBit,
+    /// Bytes arrive after their sender has given up.
+    Late,
+    /// A host boots with a wrong clock, and later with the right one.
+    WrongBoot,
+    /// A node is started on an old copy of its store and its ledger.
+    RollBack,
+    /// A host loses power, and its member is removed unless it comes back first.
+    Remove,
+    /// A node runs with `--only projections` for a time.
+    OnlyProjections,
 }
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 26] = [
         Self::Cut,
         Self::CutOneWay,
         Self::Hold,
@@ -81,7 +91,17 @@ impl Kind {
         Self::Leave,
         Self::Replace,
         Self::FlipBit,
+        Self::Late,
+        Self::WrongBoot,
+        Self::RollBack,
+        Self::Remove,
+        Self::OnlyProjections,
     ];
+
+    /// Whether a swarm has it only by name. Most runs have no files in which a bit could flip, and are too short for an operator's slips.
+    const fn needs_naming(self) -> bool {
+        matches!(self, Self::FlipBit | Self::WrongBoot | Self::RollBack | Self::Remove | Self::OnlyProjections)
+    }
 }
 
 /// What may be drawn.
@@ -99,8 +119,7 @@ pub struct Swarm {
 
 impl Default for Swarm {
     fn default() -> Self {
-        // Most runs have no packages, and so no files in which a bit could flip.
-        let kinds = Kind::ALL.into_iter().filter(|kind| *kind != Kind::FlipBit).collect();
+        let kinds = Kind::ALL.into_iter().filter(|kind| !kind.needs_naming()).collect();
         Self { at_most: 12, after: Duration::ZERO, longest: Duration::MAX, kinds }
     }
 }
@@ -149,7 +168,7 @@ fn spare_the_last(events: &mut [Event], hosts: u8) {
             }
             Fault::Crash { host, .. } | Fault::Stop(host) => drop(up.remove(&host)),
             Fault::Restart(host) => drop(up.insert(host)),
-            Fault::Wipe(host) | Fault::Restore(host) => {
+            Fault::Wipe(host) | Fault::Restore(host) | Fault::RollBack(host) => {
                 up.remove(&host);
                 if !left.remove(&host) && up.is_empty() {
                     event.fault = Fault::Crash { host, kept: 0 };
@@ -178,11 +197,20 @@ impl Chance<'_> {
             Kind::Stop => (Fault::Stop(one), Fault::Restart(one)),
             Kind::Rolling => return self.roll(at, until),
             Kind::Wipe => (Fault::Wipe(one), Fault::Restart(one)),
-            Kind::Restore => {
-                self.push(at, Fault::Backup(one));
-                let later = self.between(at, until);
-                self.push(later, Fault::Restore(one));
-                return self.push(until, Fault::Restart(one));
+            Kind::Restore => return self.put_back(Fault::Restore, one, at, until),
+            Kind::RollBack => return self.put_back(Fault::RollBack, one, at, until),
+            Kind::Late => {
+                let by_ms = u64::try_from(until.saturating_sub(at).as_millis()).unwrap_or(u64::MAX);
+                return self.push(at, Fault::Late { from: one, to: other, by_ms: by_ms.max(1) });
+            }
+            Kind::WrongBoot => return self.boot_with_wrong_clock(one, at, until),
+            Kind::Remove => {
+                self.push(at, Fault::Crash { host: one, kept: 0 });
+                return self.push(until, Fault::Remove { host: other, member: one });
+            }
+            Kind::OnlyProjections => {
+                self.restart_after(at, Fault::OnlyProjections { host: one, is_on: true }, one);
+                return self.restart_after(until, Fault::OnlyProjections { host: one, is_on: false }, one);
             }
             Kind::Join => {
                 self.push(Duration::ZERO, Fault::Crash { host: one, kept: 0 });
@@ -249,6 +277,28 @@ impl Chance<'_> {
         let kept = self.rng.random_range(0..4);
         self.push(at, Fault::Crash { host, kept });
         self.push(up, Fault::Restart(host));
+    }
+
+    /// A backup, and later a start on it.
+    fn put_back(&mut self, fault: fn(u8) -> Fault, host: u8, at: Duration, until: Duration) {
+        self.push(at, Fault::Backup(host));
+        let later = self.between(at, until);
+        self.push(later, fault(host));
+        self.push(until, Fault::Restart(host));
+    }
+
+    /// A clock is ahead by a minute at most, so that the stamps from it are past before the calm ends.
+    fn boot_with_wrong_clock(&mut self, host: u8, at: Duration, until: Duration) {
+        let ahead_ms = self.rng.random_range(-60_000..=60_000);
+        self.restart_after(at, Fault::Clock { host, ahead_ms }, host);
+        self.restart_after(until, Fault::Clock { host, ahead_ms: 0 }, host);
+    }
+
+    /// A power cut, a change to the host, and a start.
+    fn restart_after(&mut self, at: Duration, change: Fault, host: u8) {
+        self.push(at, Fault::Crash { host, kept: 0 });
+        self.push(at, change);
+        self.push(at, Fault::Restart(host));
     }
 
     fn push(&mut self, at: Duration, fault: Fault) {
@@ -327,7 +377,7 @@ impl Fault {
     #[must_use]
     pub const fn replaces_disk_of(&self) -> Option<u8> {
         match *self {
-            Self::Wipe(host) | Self::Restore(host) => Some(host),
+            Self::Wipe(host) | Self::Restore(host) | Self::RollBack(host) => Some(host),
             _ => None,
         }
     }
@@ -341,6 +391,6 @@ impl Fault {
     /// Whether the node of a host is down after it.
     #[must_use]
     pub const fn takes_down(&self) -> bool {
-        matches!(self, Self::Crash { .. } | Self::Stop(_) | Self::Wipe(_) | Self::Restore(_))
+        matches!(self, Self::Crash { .. } | Self::Stop(_) | Self::Wipe(_) | Self::Restore(_) | Self::RollBack(_))
     }
 }

@@ -60,11 +60,19 @@ struct LinkState {
     busy: Duration,
     asked: Option<Duration>,
     carried: Traffic,
+    /// No byte can be read before this time of the run.
+    held_until: Duration,
 }
 
 impl LinkState {
     const fn of(link: Link) -> Self {
-        Self { link, busy: Duration::ZERO, asked: None, carried: Traffic { segments: 0, bytes: 0 } }
+        Self {
+            link,
+            busy: Duration::ZERO,
+            asked: None,
+            carried: Traffic { segments: 0, bytes: 0 },
+            held_until: Duration::ZERO,
+        }
     }
 }
 
@@ -89,6 +97,13 @@ impl Weather {
         }
     }
 
+    /// Holds up the bytes from one address to another until a time of the run.
+    pub(crate) fn hold_until(&self, from: IpAddr, to: IpAddr, until: Duration) {
+        if let Some(way) = self.state().links.get_mut(&(from, to)) {
+            way.held_until = way.held_until.max(until);
+        }
+    }
+
     /// What has arrived from one address at another.
     #[must_use]
     pub fn carried(&self, from: IpAddr, to: IpAddr) -> Traffic {
@@ -100,7 +115,7 @@ impl Weather {
         let State { rng, links } = &mut *self.state();
         let way = links.entry((from, to)).or_insert_with(|| LinkState::of(Link::of_millis(0)));
         way.carried += Traffic { segments: 1, bytes: bytes as u64 };
-        let mut delay = Duration::ZERO;
+        let mut delay = way.held_until.saturating_sub(now);
         if way.link.loss > 0.0 {
             let lost = (0..RESENDS_MAX).take_while(|_| rng.random_bool(way.link.loss.clamp(0.0, 1.0)));
             delay += lost.map(|time| RESEND * 2_u32.pow(time)).sum::<Duration>();

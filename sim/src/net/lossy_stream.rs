@@ -31,6 +31,8 @@ pub struct Shaped {
     waiting: VecDeque<(Instant, Bytes)>,
     sleep: Option<Pin<Box<Sleep>>>,
     has_ended: bool,
+    /// The reset that has ended the connection. The bytes before it are read first.
+    reset: Option<io::Error>,
 }
 
 impl Shaped {
@@ -44,6 +46,7 @@ impl Shaped {
             waiting: VecDeque::new(),
             sleep: None,
             has_ended: false,
+            reset: None,
         })
     }
 
@@ -72,10 +75,11 @@ impl AsyncRead for Shaped {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if let Poll::Ready(Err(error)) = this.take_in(context) {
-            return Poll::Ready(Err(error));
+            this.has_ended = true;
+            this.reset = Some(error);
         }
         let Some((at, _)) = this.waiting.front() else {
-            return if this.has_ended { Poll::Ready(Ok(())) } else { Poll::Pending };
+            return if this.has_ended { Poll::Ready(this.reset.take().map_or(Ok(()), Err)) } else { Poll::Pending };
         };
         if *at > Instant::now() {
             let sleep = this.sleep.get_or_insert_with(|| Box::pin(sleep_until(*at)));

@@ -10,7 +10,7 @@ pub struct Ready {
 }
 
 /// All of them.
-pub const READY: [Ready; 24] = [
+pub const READY: [Ready; 28] = [
     Ready { name: "three-regions", text: include_str!("../../scenarios/three-regions.toml") },
     Ready { name: "region-loss", text: include_str!("../../scenarios/region-loss.toml") },
     Ready { name: "flapping-link", text: include_str!("../../scenarios/flapping-link.toml") },
@@ -33,6 +33,10 @@ pub const READY: [Ready; 24] = [
     Ready { name: "validation", text: include_str!("../../scenarios/validation.toml") },
     Ready { name: "where", text: include_str!("../../scenarios/where.toml") },
     Ready { name: "leaves", text: include_str!("../../scenarios/leaves.toml") },
+    Ready { name: "late-bytes", text: include_str!("../../scenarios/late-bytes.toml") },
+    Ready { name: "old-copies", text: include_str!("../../scenarios/old-copies.toml") },
+    Ready { name: "operator-slips", text: include_str!("../../scenarios/operator-slips.toml") },
+    Ready { name: "wrong-boots", text: include_str!("../../scenarios/wrong-boots.toml") },
     Ready { name: "rolling-upgrade", text: include_str!("../../scenarios/rolling-upgrade.toml") },
     Ready { name: "laptop-legion", text: include_str!("../../scenarios/laptop-legion.toml") },
 ];

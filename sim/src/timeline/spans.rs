@@ -57,9 +57,11 @@ fn effect(fault: &Fault) -> Effect {
         Fault::Mend(one, other) => Effect::ends(&["cut", "hold"], &[one, other]),
         Fault::Link { one, other, link: Some(_) } => Effect::begins("link", &[one, other]),
         Fault::Link { one, other, link: None } => Effect::ends(&["link"], &[one, other]),
-        Fault::Crash { host, .. } | Fault::Stop(host) | Fault::Wipe(host) | Fault::Restore(host) => {
-            Effect::begins("down", &[host])
-        }
+        Fault::Crash { host, .. }
+        | Fault::Stop(host)
+        | Fault::Wipe(host)
+        | Fault::Restore(host)
+        | Fault::RollBack(host) => Effect::begins("down", &[host]),
         Fault::Restart(host) => Effect::ends(&["down", "sync"], &[host]),
         Fault::DiskFull(host) => Effect::begins("full", &[host]),
         Fault::DiskRoom(host) => Effect::ends(&["full"], &[host]),
@@ -75,14 +77,19 @@ fn effect(fault: &Fault) -> Effect {
         Fault::Leave(host) => Effect { is_mended_at_the_end: false, ..Effect::begins("left", &[host]) },
         Fault::Version { host, newest: Some(_) } => Effect::begins("version", &[host]),
         Fault::Version { host, newest: None } => Effect::ends(&["version"], &[host]),
-        Fault::Backup(_) | Fault::FlipBit(_) | Fault::Forget { .. } => Effect::ends(&[], &[]),
+        Fault::OnlyProjections { host, is_on: true } => Effect::begins("only-projections", &[host]),
+        Fault::OnlyProjections { host, is_on: false } => Effect::ends(&["only-projections"], &[host]),
+        Fault::Backup(_) | Fault::FlipBit(_) | Fault::Forget { .. } | Fault::Remove { .. } | Fault::Late { .. } => {
+            Effect::ends(&[], &[])
+        }
     }
 }
 
 /// The hosts a fault names.
 fn hosts_of(fault: &Fault) -> Vec<HostNumber> {
     match *fault {
-        Fault::Forget { host, member } => vec![host, member],
+        Fault::Forget { host, member } | Fault::Remove { host, member } => vec![host, member],
+        Fault::Late { from, to, .. } => vec![from, to],
         Fault::Backup(host) | Fault::FlipBit(host) => vec![host],
         _ => {
             let Effect { begins, ends, .. } = effect(fault);

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::{Clients, Pace, now};
 use crate::client::{Answer, Asking, ask};
+use crate::faults::Fault;
 use crate::history::ledger::{Read, Told, Write};
 use crate::history::{Attempt, Service};
 
@@ -83,7 +84,7 @@ async fn post(clients: &Clients, rng: &mut StdRng, first: u8, mut write: Write) 
     for turn in 0..TRIES_MAX {
         let mut asking = Asking { patience: PATIENCE, body: body.clone(), ..Asking::of(node, Method::PUT, &path) };
         asking.headers = vec![condition.clone(), ("idempotency-key", key.clone())];
-        let asked = now();
+        let (asked, starts) = (now(), clients.host(node).starts());
         let answer = ask(&clients.weather, asking).await;
         write.told_at = now();
         let has_succeeded = answer.as_ref().is_ok_and(|answer| answer.status < 500);
@@ -94,6 +95,9 @@ async fn post(clients: &Clients, rng: &mut StdRng, first: u8, mut write: Write) 
                 write.told = Told::Unknown { may_be_written: may_be_written || before };
             }
             told => {
+                if let Told::Written { version } = told {
+                    read_own_write(clients, node, &write.directive, version, starts).await;
+                }
                 write.told = told;
                 break;
             }
@@ -105,12 +109,25 @@ async fn post(clients: &Clients, rng: &mut StdRng, first: u8, mut write: Write) 
     clients.history.seen().ledger.writes.push(write);
 }
 
+/// A node shows the writes that it has acknowledged. That is at risk where a disk is low, as other members then take the writes.
+async fn read_own_write(clients: &Clients, node: u8, directive: &str, version: u64, starts: u64) {
+    if !clients.plan.faults.iter().any(|event| matches!(event.fault, Fault::DiskLow { .. })) {
+        return;
+    }
+    let Some(shown) = read(clients, node, directive, false).await else { return };
+    // A real node keeps a mark in its data directory for the next start. A simulated node has no directory.
+    if shown < version && clients.host(node).starts() == starts {
+        let wrong = format!("n{node} acknowledged version {version} of {directive}, and then showed version {shown}");
+        clients.history.seen().ledger.wrong.push(wrong);
+    }
+}
+
 fn told(answer: Option<&Answer>) -> Told {
     let Some(answer) = answer else { return Told::Unknown { may_be_written: true } };
     match (answer.status, answer.problem()) {
         (200 | 201, _) => Told::Written { version: answer.body["version"].as_u64().unwrap_or_default() },
         (412, _) => Told::Refused { text: answer.text.clone() },
-        (503, "no-majority" | "ledger-not-formed") => Told::Unknown { may_be_written: false },
+        (503, _) if answer.says_nothing_was_stored() => Told::Unknown { may_be_written: false },
         (500.., _) => Told::Unknown { may_be_written: true },
         _ => Told::Odd { text: answer.text.clone() },
     }

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use turmoil::Sim;
 
@@ -12,6 +13,7 @@ use crate::host::{Host, SYNC_MS};
 use crate::invariants::{Damage, Loss};
 use crate::net::host_of;
 use crate::plan::Plan;
+use crate::votes;
 
 /// Whether the node of a host runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +89,15 @@ impl FaultInjector {
             Fault::Restore(host) => {
                 self.replace_disk(sim, host, if self.is_restorable(host) { Host::restore } else { Host::wipe });
             }
+            Fault::RollBack(host) => {
+                self.replace_disk(sim, host, if self.is_restorable(host) { Host::roll_back } else { Host::wipe });
+                votes::forget_all();
+            }
+            Fault::Late { from, to, by_ms } => {
+                let until = (sim.elapsed() + Duration::from_millis(by_ms)).min(self.plan.scenario.lasting);
+                self.distances.weather.hold_until(sim.lookup(host_of(from)), sim.lookup(host_of(to)), until);
+            }
+            Fault::OnlyProjections { host, is_on } => self.host(host).set_only_projections(is_on),
             Fault::Backup(host) => self.host(host).back_up(),
             Fault::DiskFull(host) => self.host(host).disk().set_room(false),
             Fault::DiskRoom(host) => self.host(host).disk().set_room(true),
@@ -106,7 +117,7 @@ impl FaultInjector {
             Fault::Resume(host) => self.stall(sim, host, false),
             Fault::Version { host, newest } => self.host(host).set_newest(newest),
             // The operator's.
-            Fault::Leave(_) | Fault::Forget { .. } => {}
+            Fault::Leave(_) | Fault::Forget { .. } | Fault::Remove { .. } => {}
         }
     }
 
@@ -124,7 +135,7 @@ impl FaultInjector {
         }
         *self.power(number) = Power::Off;
         let disk = self.host(number).disk();
-        let disks = [disk, self.host(number).ledger_disk().clone()];
+        let disks = [disk, self.host(number).current_ledger_disk()];
         disks.iter().for_each(Disk::power_off);
         sim.crash(host_of(number));
         disks.iter().for_each(|disk| disk.crash(kept));
@@ -200,10 +211,11 @@ impl FaultInjector {
             host.set_low(false);
             host.set_stalled(false);
             host.set_sync_ms(SYNC_MS);
-            let is_outdated = host.is_outdated();
+            let needs_restart = host.is_outdated() || host.runs_only_projections();
             host.set_newest(None);
+            host.set_only_projections(false);
             host.clock().set(now, 0);
-            if is_outdated {
+            if needs_restart {
                 self.crash(sim, number, 0);
             }
             self.restart(sim, number);

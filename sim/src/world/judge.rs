@@ -3,11 +3,12 @@
 
 mod deployments;
 mod git_logs;
+mod ledger;
 mod pulling;
 mod queues;
 mod whereabouts;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::{Asking, ask};
 use crate::history::git_log::Stage;
-use crate::history::ledger::{LedgerCopy, Written};
+use crate::history::ledger::LedgerCopy;
 use crate::history::validation::QueueHistory;
 use crate::history::{History, Outcome, Try};
 use crate::host::Host;
@@ -37,9 +38,6 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// How often each node is asked for a write that it should take.
 const WRITES_MAX: u32 = 5;
 
-/// How long a node may take to join the ledger, and the ledger to elect a leader.
-const LEDGER_WITHIN: Duration = Duration::from_secs(30);
-
 /// What the judge found.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Found {
@@ -49,6 +47,8 @@ pub(super) struct Found {
     pub(super) ledgers: Vec<LedgerCopy>,
     /// Whether its majority was lost for good, and it was recovered from a survivor.
     pub(super) is_recovered: bool,
+    /// Whether a rollback may have cost acknowledged writes: a node reports that it has, or no node was left to know.
+    pub(super) may_lack_writes: bool,
     /// The validation queues.
     pub(super) queues: Vec<QueueHistory>,
     pub(super) deployments: Deployments,
@@ -285,111 +285,6 @@ impl Judge {
         })
     }
 
-    /// Has each node write a directive, if there is a ledger, lets the queues settle, and reads all events at each.
-    async fn judge_ledger(&self) -> anyhow::Result<()> {
-        let mut is_formed = false;
-        for node in self.nodes() {
-            is_formed |= !self.got(node, "/cluster").await?["ledger"]["id"].is_null();
-        }
-        if !self.plan.scenario.needs_ledger() || !is_formed {
-            return Ok(());
-        }
-        for node in self.nodes() {
-            let path = format!("/directives/judged-{node}");
-            let mut until = now() + LEDGER_WITHIN;
-            loop {
-                let mut asking = Asking { patience: PATIENCE, ..Asking::of(node, Method::PUT, &path) };
-                asking.body = json!({"goal": format!("judged-{node}")}).to_string();
-                let told = match ask(&self.weather, asking).await {
-                    Ok(answer) if answer.status < 300 => break,
-                    Ok(answer) => answer.text,
-                    Err(error) => error.to_string(),
-                };
-                if now() >= until && self.recover_ledger().await {
-                    until = now() + LEDGER_WITHIN;
-                } else if now() >= until {
-                    let ledger = self.got(node, "/cluster").await?["ledger"].to_string();
-                    bail!("n{node} writes no directive: {told}, and its ledger is {ledger}");
-                }
-                sleep(PAUSE).await;
-            }
-        }
-        self.settle_queues().await?;
-        self.settle_deployments().await?;
-        let copies = timeout(self.plan.scenario.calm, self.ledgers_at_rest()).await;
-        let copies = copies.context("the nodes do not come to the same number of events")??;
-        self.find(|found| found.ledgers = copies);
-        if self.plan.scenario.has_releases() {
-            self.compare_whereabouts().await?;
-        }
-        Ok(())
-    }
-
-    /// The ledger of each node, all at one moment: packages expire while nodes are asked, and each leaves an event.
-    async fn ledgers_at_rest(&self) -> anyhow::Result<Vec<LedgerCopy>> {
-        loop {
-            let before = self.ledger_extents().await?;
-            let copies = self.of_each(|node| self.ledger_of(node)).await?;
-            let is_level = before.windows(2).all(|pair| pair[0] == pair[1]);
-            if is_level && self.ledger_extents().await? == before {
-                return Ok(copies);
-            }
-            sleep(PAUSE).await;
-        }
-    }
-
-    /// How many events each node has applied.
-    async fn ledger_extents(&self) -> anyhow::Result<Vec<Option<u64>>> {
-        self.of_each(async |node| Ok(self.got(node, "/cluster").await?["ledger"]["applied"].as_u64())).await
-    }
-
-    /// Does what an operator does where the disks of most voters are lost: once, and only then.
-    async fn recover_ledger(&self) -> bool {
-        let lost: BTreeSet<u8> = self.plan.faults.iter().filter_map(|event| event.fault.replaces_disk_of()).collect();
-        if lost.len() < 2 || self.found().is_recovered {
-            return false;
-        }
-        for node in self.nodes() {
-            let asking = Asking { patience: PATIENCE, ..Asking::of(node, Method::POST, "/cluster/ledger/recovery") };
-            if ask(&self.weather, asking).await.is_ok_and(|answer| answer.status == 201) {
-                self.find(|found| found.is_recovered = true);
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Returns when a node has applied all that was written to the ledger.
-    async fn catch_up(&self, node: u8) -> anyhow::Result<()> {
-        let latest = [("plimsoll-consistency", "latest".to_owned())].into();
-        let path = "/directives?limit=1";
-        let answer =
-            ask(&self.weather, Asking { headers: latest, patience: PATIENCE, ..Asking::of(node, Method::GET, path) });
-        let answer = answer.await?;
-        if answer.status != 200 {
-            bail!("n{node} does not show the latest: {}", answer.text);
-        }
-        Ok(())
-    }
-
-    async fn ledger_of(&self, node: u8) -> anyhow::Result<LedgerCopy> {
-        self.catch_up(node).await?;
-        let digest = text(&self.got(node, "/cluster").await?["ledger"], "digest");
-        let mut copy = LedgerCopy { node, digest, events: Vec::new() };
-        let mut since = 0;
-        loop {
-            let path = format!("/events?limit=1000&since={since}");
-            let mut asking = Asking { patience: PATIENCE, ..Asking::of(node, Method::GET, &path) };
-            asking.headers = vec![("accept", "application/json".to_owned()), ("prefer", "wait=0".to_owned())];
-            let page = ask(&self.weather, asking).await?.body;
-            copy.events.extend(page["events"].as_array().context("events")?.iter().map(written));
-            since = page["next_since"].as_u64().context("a page has a next one")?;
-            if page["caught_up"] == true {
-                return Ok(copy);
-            }
-        }
-    }
-
     async fn listed(&self, node: u8, path: &str) -> anyhow::Result<Vec<Value>> {
         let (mut items, mut next) = (Vec::new(), String::new());
         loop {
@@ -419,16 +314,4 @@ fn text(value: &Value, field: &str) -> String {
 fn refs_of(projection: &Value) -> BTreeMap<String, bool> {
     let refs = projection["produced_refs"].as_array().into_iter().flatten();
     refs.map(|one| (text(one, "idempotency_key"), one["kind"] == "resolved")).collect()
-}
-
-fn written(event: &Value) -> Written {
-    let payload = &event["payload"];
-    Written {
-        sequence: event["sequence"].as_u64().unwrap_or_default(),
-        directive: text(event, "subject_id"),
-        version: payload["version"].as_u64().unwrap_or_default(),
-        text: text(payload, "goal"),
-        frozen: payload["frozen_revision"].as_u64(),
-        pull_request: payload["pr_url"].as_str().map(str::to_owned),
-    }
 }

@@ -30,6 +30,7 @@ pub(super) async fn run(plan: Arc<Plan>, hosts: Arc<Vec<Host>>, weather: Weather
     let mut tasks = JoinSet::new();
     if plan.scenario.needs_ledger() {
         let (plan, hosts, weather) = (Arc::clone(&plan), Arc::clone(&hosts), weather.clone());
+        let history = Arc::clone(&history);
         tasks.spawn(async move {
             let founder = form_ledger(&plan, &hosts, &weather).await;
             if let Some(founder) = founder.filter(|_| plan.scenario.workload.founder_dies) {
@@ -38,11 +39,18 @@ pub(super) async fn run(plan: Arc<Plan>, hosts: Arc<Vec<Host>>, weather: Weather
         });
     }
     for event in plan.faults.clone() {
-        let (hosts, weather) = (Arc::clone(&hosts), weather.clone());
+        let (hosts, weather, history) = (Arc::clone(&hosts), weather.clone(), Arc::clone(&history));
+        let lasting = plan.scenario.lasting;
         match event.fault {
             Fault::Leave(host) => tasks.spawn(async move {
                 sleep(event.at).await;
                 leave(&hosts, &hosts[usize::from(host) - 1], &weather).await;
+                history.readiness().changes_of_members.push(now());
+            }),
+            Fault::Remove { host, member } => tasks.spawn(async move {
+                sleep(event.at).await;
+                remove(host, &hosts[usize::from(member) - 1], &weather, lasting).await;
+                history.readiness().changes_of_members.push(now());
             }),
             Fault::Forget { host, member } => tasks.spawn(async move {
                 sleep(event.at).await;
@@ -106,6 +114,10 @@ async fn go_on_without(founder: u8, hosts: &[Host], weather: &Weather, history: 
 }
 
 async fn leave(hosts: &[Host], host: &Host, weather: &Weather) {
+    // A real node refuses this by the folders of its data directory, which a simulated node does not have.
+    if host.has_closed_ledger() {
+        return;
+    }
     let node = host.node_id();
     // Whether it has left may not be known for a while, so its disk is never restored.
     host.set_gone(&node);
@@ -159,5 +171,29 @@ async fn forget(host: u8, member: &Host, weather: &Weather) {
         if status == 204 {
             member.set_gone(id);
         }
+    }
+}
+
+/// Removes the member on a host. Members refuse that until it has been down for a while, so it is asked for until the node starts again.
+async fn remove(host: u8, member: &Host, weather: &Weather, lasting: Duration) {
+    let (node, starts) = (member.node_id(), member.starts());
+    let path = format!("/cluster/members/{node}");
+    // A request without an answer may have removed the member.
+    let mut is_in_doubt = false;
+    while !node.is_empty() && now() < lasting + PATIENCE {
+        if !is_in_doubt && (member.starts() != starts || now() >= lasting) {
+            return;
+        }
+        let status = ask(weather, Asking::of(host, Method::DELETE, &path)).await.ok().map(|answer| answer.status);
+        tracing::info!(host, path, status, "was told to remove a member");
+        if status == Some(204) {
+            member.set_gone(&node);
+            if member.node_id() == node {
+                member.set_left(true);
+            }
+            return;
+        }
+        is_in_doubt = status.is_none();
+        sleep(ASK_AGAIN * 4).await;
     }
 }

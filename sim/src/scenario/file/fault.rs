@@ -63,10 +63,15 @@ pub(super) enum Action {
     Forget,
     Version,
     Rolling,
+    Late,
+    RollBack,
+    Remove,
+    OnlyProjections,
+    Whole,
 }
 
 /// The keys of all actions.
-pub(super) const ACTIONS: [(&str, Action); 29] = [
+pub(super) const ACTIONS: [(&str, Action); 34] = [
     ("cut", Action::Cut),
     ("cut_one_way", Action::CutOneWay),
     ("hold", Action::Hold),
@@ -96,11 +101,18 @@ pub(super) const ACTIONS: [(&str, Action); 29] = [
     ("forget", Action::Forget),
     ("version", Action::Version),
     ("rolling", Action::Rolling),
+    ("late", Action::Late),
+    ("roll_back", Action::RollBack),
+    ("remove", Action::Remove),
+    ("only_projections", Action::OnlyProjections),
+    ("whole", Action::Whole),
 ];
 
 const KEPT: RangeInclusive<i64> = 0..=1_000;
 
 const SYNC: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_mins(1);
+
+const LATE_BY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(1);
 
 const AHEAD_MS_MAX: i64 = 3_600_000;
 
@@ -116,7 +128,9 @@ pub(super) fn read(table: &mut Reader<'_>, action: (&'static str, Action), conte
         Action::Cut | Action::CutOneWay | Action::Hold | Action::Mend | Action::Link | Action::LinkAsEver => {
             of_pairs(table, (key, action), context)
         }
-        Action::Forget => forget(table, context.places),
+        Action::Late => late(table, context.places),
+        Action::Forget => of_members(table, key, context.places, |host, member| Fault::Forget { host, member }),
+        Action::Remove => of_members(table, key, context.places, |host, member| Fault::Remove { host, member }),
         _ => {
             let hosts = table.required(key).and_then(|item| context.places.hosts(item));
             let of_host = of_host(table, action)?;
@@ -157,15 +171,28 @@ fn of_pairs(table: &mut Reader<'_>, (key, action): (&'static str, Action), conte
     })
 }
 
-fn forget(table: &mut Reader<'_>, places: &Places) -> Option<Turn> {
-    let members = table.required("forget").and_then(|item| places.hosts(item));
+fn late(table: &mut Reader<'_>, places: &Places) -> Option<Turn> {
+    let pairs = table.required("late").and_then(|item| places.pairs(&item));
+    let by = table.required("by").and_then(|item| item.duration(LATE_BY));
+    let by_ms = u64::try_from(by?.as_millis()).ok()?;
+    Some(Turn { begin: pairs?.into_iter().map(|(from, to)| Fault::Late { from, to, by_ms }).collect(), end: None })
+}
+
+/// An admin's request about the members under `key`, to the hosts under `told`.
+fn of_members(
+    table: &mut Reader<'_>,
+    key: &'static str,
+    places: &Places,
+    fault: fn(HostNumber, HostNumber) -> Fault,
+) -> Option<Turn> {
+    let members = table.required(key).and_then(|item| places.hosts(item));
     let told = table.required("told").and_then(|item| places.hosts(item));
     let (members, told) = (members?, told?);
     if members.iter().any(|member| told.contains(member)) {
         table.wrong("a host cannot be told to forget itself");
     }
     let pairs = told.iter().flat_map(|host| members.iter().map(|member| (*host, *member)));
-    Some(Turn { begin: pairs.map(|(host, member)| Fault::Forget { host, member }).collect(), end: None })
+    Some(Turn { begin: pairs.map(|(host, member)| fault(host, member)).collect(), end: None })
 }
 
 fn of_host(table: &mut Reader<'_>, action: Action) -> Option<OfHost> {
@@ -212,6 +239,9 @@ fn plain(action: Action) -> OfHost {
         Action::Stop => (Fault::Stop(host), started(host)),
         Action::Wipe => (Fault::Wipe(host), started(host)),
         Action::Restore => (Fault::Restore(host), started(host)),
+        Action::RollBack => (Fault::RollBack(host), started(host)),
+        Action::OnlyProjections => (Fault::OnlyProjections { host, is_on: true }, None),
+        Action::Whole => (Fault::OnlyProjections { host, is_on: false }, None),
         Action::Backup => (Fault::Backup(host), None),
         Action::DiskFull => {
             let mut mended = vec![Fault::DiskRoom(host)];

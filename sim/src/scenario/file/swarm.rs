@@ -7,7 +7,7 @@ use super::reader::{Item, Reader};
 use crate::faults::{Kind, Swarm};
 
 /// What kinds of faults are called in a file.
-pub(super) const KINDS: [(&str, Kind); 21] = [
+pub(super) const KINDS: [(&str, Kind); 26] = [
     ("cut", Kind::Cut),
     ("cut_one_way", Kind::CutOneWay),
     ("hold", Kind::Hold),
@@ -29,6 +29,11 @@ pub(super) const KINDS: [(&str, Kind); 21] = [
     ("leave", Kind::Leave),
     ("replace", Kind::Replace),
     ("flip_bit", Kind::FlipBit),
+    ("late", Kind::Late),
+    ("wrong_boot", Kind::WrongBoot),
+    ("roll_back", Kind::RollBack),
+    ("remove", Kind::Remove),
+    ("only_projections", Kind::OnlyProjections),
 ];
 
 /// Reads `[swarm]`.

@@ -153,6 +153,11 @@ fn lines_of(fault: &Fault) -> (&'static str, Vec<String>) {
         Fault::Resume(number) => ("resume", host(number)),
         Fault::Leave(number) => ("leave", host(number)),
         Fault::Forget { host, member } => ("forget", with(member, format!("told = \"n{host}\""))),
+        Fault::Remove { host, member } => ("remove", with(member, format!("told = \"n{host}\""))),
+        Fault::RollBack(number) => ("roll_back", host(number)),
+        Fault::OnlyProjections { host: number, is_on: true } => ("only_projections", host(number)),
+        Fault::OnlyProjections { host: number, is_on: false } => ("whole", host(number)),
+        Fault::Late { from, to, by_ms } => ("late", [pair(from, to), vec![format!("by = \"{by_ms}ms\"")]].concat()),
         Fault::Version { host, newest } => {
             let newest = newest.map_or("\"all\"".to_owned(), |newest| newest.to_string());
             ("version", with(host, format!("newest = {newest}")))

@@ -81,10 +81,11 @@ impl Judge {
 
     /// The answer of each node, with no event in between.
     async fn whereabouts_at_rest(&self, number: u32) -> anyhow::Result<Vec<(u8, Option<Whereabouts>)>> {
+        let nodes = Vec::from_iter(self.nodes());
         loop {
-            let before = self.ledger_extents().await?;
+            let before = self.ledger_extents(&nodes).await?;
             let answers = self.of_each(async |node| Ok((node, self.whereabouts_at(node, number).await?))).await?;
-            if before.windows(2).all(|pair| pair[0] == pair[1]) && self.ledger_extents().await? == before {
+            if before.windows(2).all(|pair| pair[0] == pair[1]) && self.ledger_extents(&nodes).await? == before {
                 return Ok(answers);
             }
         }
