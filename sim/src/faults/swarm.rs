@@ -199,19 +199,13 @@ impl Chance<'_> {
             Kind::Wipe => (Fault::Wipe(one), Fault::Restart(one)),
             Kind::Restore => return self.put_back(Fault::Restore, one, at, until),
             Kind::RollBack => return self.put_back(Fault::RollBack, one, at, until),
-            Kind::Late => {
-                let by_ms = u64::try_from(until.saturating_sub(at).as_millis()).unwrap_or(u64::MAX);
-                return self.push(at, Fault::Late { from: one, to: other, by_ms: by_ms.max(1) });
-            }
+            Kind::Late => return self.hold_bytes(one, other, at, until),
             Kind::WrongBoot => return self.boot_with_wrong_clock(one, at, until),
             Kind::Remove => {
                 self.push(at, Fault::Crash { host: one, kept: 0 });
                 return self.push(until, Fault::Remove { host: other, member: one });
             }
-            Kind::OnlyProjections => {
-                self.restart_after(at, Fault::OnlyProjections { host: one, is_on: true }, one);
-                return self.restart_after(until, Fault::OnlyProjections { host: one, is_on: false }, one);
-            }
+            Kind::OnlyProjections => return self.run_only_projections(one, at, until),
             Kind::Join => {
                 self.push(Duration::ZERO, Fault::Crash { host: one, kept: 0 });
                 return self.push(at, Fault::Restart(one));
@@ -285,6 +279,16 @@ impl Chance<'_> {
         let later = self.between(at, until);
         self.push(later, fault(host));
         self.push(until, Fault::Restart(host));
+    }
+
+    fn hold_bytes(&mut self, from: u8, to: u8, at: Duration, until: Duration) {
+        let by_ms = u64::try_from(until.saturating_sub(at).as_millis()).unwrap_or(u64::MAX);
+        self.push(at, Fault::Late { from, to, by_ms: by_ms.max(1) });
+    }
+
+    fn run_only_projections(&mut self, host: u8, at: Duration, until: Duration) {
+        self.restart_after(at, Fault::OnlyProjections { host, is_on: true }, host);
+        self.restart_after(until, Fault::OnlyProjections { host, is_on: false }, host);
     }
 
     /// A clock is ahead by a minute at most, so that the stamps from it are past before the calm ends.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::AddAssign;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,6 +15,9 @@ use crate::scenario::Link;
 
 /// How long a sender waits before it sends a lost segment again: the least of Linux, doubled each time (RFC 6298, section 5.5).
 const RESEND: Duration = Duration::from_millis(200);
+
+/// After bytes were held up, those of each second arrive this long after those of the second before.
+const FLIGHT: Duration = Duration::from_millis(50);
 
 /// So often is a segment sent again.
 const RESENDS_MAX: u32 = 6;
@@ -61,7 +65,7 @@ struct LinkState {
     asked: Option<Duration>,
     carried: Traffic,
     /// No byte can be read before this time of the run.
-    held_until: Duration,
+    held: Range<Duration>,
 }
 
 impl LinkState {
@@ -71,7 +75,7 @@ impl LinkState {
             busy: Duration::ZERO,
             asked: None,
             carried: Traffic { segments: 0, bytes: 0 },
-            held_until: Duration::ZERO,
+            held: Duration::ZERO..Duration::ZERO,
         }
     }
 }
@@ -97,10 +101,10 @@ impl Weather {
         }
     }
 
-    /// Holds up the bytes from one address to another until a time of the run.
-    pub(crate) fn hold_until(&self, from: IpAddr, to: IpAddr, until: Duration) {
+    /// Holds up the bytes from one address to another for a time of the run.
+    pub(crate) fn hold(&self, from: IpAddr, to: IpAddr, time: Range<Duration>) {
         if let Some(way) = self.state().links.get_mut(&(from, to)) {
-            way.held_until = way.held_until.max(until);
+            way.held = time.start..time.end.max(way.held.end);
         }
     }
 
@@ -115,7 +119,12 @@ impl Weather {
         let State { rng, links } = &mut *self.state();
         let way = links.entry((from, to)).or_insert_with(|| LinkState::of(Link::of_millis(0)));
         way.carried += Traffic { segments: 1, bytes: bytes as u64 };
-        let mut delay = way.held_until.saturating_sub(now);
+        let mut delay = Duration::ZERO;
+        if way.held.contains(&now) {
+            // TCP sends again in flights, oldest first. So a request arrives well before the close of its connection.
+            let flight = u32::try_from(now.saturating_sub(way.held.start).as_secs()).unwrap_or(u32::MAX);
+            delay = way.held.end.saturating_sub(now) + FLIGHT * flight;
+        }
         if way.link.loss > 0.0 {
             let lost = (0..RESENDS_MAX).take_while(|_| rng.random_bool(way.link.loss.clamp(0.0, 1.0)));
             delay += lost.map(|time| RESEND * 2_u32.pow(time)).sum::<Duration>();

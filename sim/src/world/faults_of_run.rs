@@ -95,7 +95,7 @@ impl FaultInjector {
             }
             Fault::Late { from, to, by_ms } => {
                 let until = (sim.elapsed() + Duration::from_millis(by_ms)).min(self.plan.scenario.lasting);
-                self.distances.weather.hold_until(sim.lookup(host_of(from)), sim.lookup(host_of(to)), until);
+                self.distances.weather.hold(sim.lookup(host_of(from)), sim.lookup(host_of(to)), sim.elapsed()..until);
             }
             Fault::OnlyProjections { host, is_on } => self.host(host).set_only_projections(is_on),
             Fault::Backup(host) => self.host(host).back_up(),
