@@ -180,8 +180,10 @@ impl Api {
                 Ok(Err(refusal)) => context.with_cors_headers(refusal.into_response()).await,
                 Err(panic) => context.with_cors_headers(context.panicked(panic.as_ref())).await,
             };
-            let response = context.answered(response);
-            leftover.drain().await;
+            let mut response = context.answered(response);
+            if !leftover.drain().await {
+                response.headers_mut().insert(header::CONNECTION, CLOSE);
+            }
             Ok(response)
         }
     }

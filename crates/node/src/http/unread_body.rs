@@ -4,9 +4,10 @@
 //! what a handler did not read is read on for a while, and thrown away, before the answer goes out. It is the one place
 //! that does so: a handler that refuses a request just drops the body, which then comes back here.
 //!
-//! Bodies that came along with their heads, as most do, are left alone, so they cost nothing. So are those of clients
-//! that ask first, with `Expect: 100-continue`, and were not told to go on; and what an answer still reads from while it
-//! is sent, as that of a batch does.
+//! If a part stays unread all the same, the HTTP library closes the connection, and the answer has to say so. That happens beyond the
+//! bounds here, and when a client asks first, with `Expect: 100-continue`, and was not told to go on.
+//!
+//! A body that an answer still reads from while it is sent, as that of a batch does, is left alone.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -18,9 +19,6 @@ use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
 use tokio::sync::oneshot;
 use tokio::time;
-
-/// A body of this size comes along with its head. Half the first buffer of the HTTP library, which by itself throws away what is in there.
-const ALONG_BYTES_MAX: u64 = 4 * 1024;
 
 /// The most bytes to drain: several times the size limit of a usual body.
 const DRAIN_BYTES_MAX: usize = 8 << 20;
@@ -34,16 +32,21 @@ pub(crate) struct Watched<B> {
     body: Option<B>,
     is_awaited: bool,
     has_ended: bool,
-    back: Option<oneshot::Sender<B>>,
+    back: Option<oneshot::Sender<Unread<B>>>,
+}
+
+enum Unread<B> {
+    Arriving(B),
+    /// The client waits for `100 Continue`.
+    Withheld,
 }
 
 /// Where a body comes back to, if it does.
-pub(crate) struct Leftover<B>(Option<oneshot::Receiver<B>>);
+pub(crate) struct Leftover<B>(Option<oneshot::Receiver<Unread<B>>>);
 
 pub(crate) fn watch<B: Body + Unpin>(request: Request<B>) -> (Request<Watched<B>>, Leftover<B>) {
     let (head, body) = request.into_parts();
-    let is_along = body.is_end_stream() || body.size_hint().exact().is_some_and(|bytes| bytes <= ALONG_BYTES_MAX);
-    let (back, leftover) = (!is_along).then(oneshot::channel).unzip();
+    let (back, leftover) = (!body.is_end_stream()).then(oneshot::channel).unzip();
     let is_awaited = head.headers.contains_key(header::EXPECT);
     let watched = Watched { body: Some(body), is_awaited, has_ended: false, back };
     (Request::from_parts(head, watched), Leftover(leftover))
@@ -76,30 +79,34 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Watched<B> {
 
 impl<B> Drop for Watched<B> {
     fn drop(&mut self) {
-        if let (Some(back), Some(body), false) = (self.back.take(), self.body.take(), self.is_awaited || self.has_ended)
-        {
+        if let (Some(back), Some(body), false) = (self.back.take(), self.body.take(), self.has_ended) {
             // The receiver is gone if the response was streamed while the body was read.
-            let _ = back.send(body);
+            let _ = back.send(if self.is_awaited { Unread::Withheld } else { Unread::Arriving(body) });
         }
     }
 }
 
 impl<B: Body + Unpin> Leftover<B> {
-    /// Reads on what has come back, within its bounds.
-    pub(crate) async fn drain(self) {
-        if let Some(Ok(body)) = self.0.map(|mut leftover| leftover.try_recv()) {
+    /// Reads on what has come back, within its bounds. Returns whether the connection can take another request.
+    pub(crate) async fn drain(self) -> bool {
+        match self.0.and_then(|mut leftover| leftover.try_recv().ok()) {
+            None => true,
+            Some(Unread::Withheld) => false,
             // Past the deadline, the client has had its chance.
-            let _ = time::timeout(DRAIN_TIME_MAX, drain(body)).await;
+            Some(Unread::Arriving(body)) => time::timeout(DRAIN_TIME_MAX, drain(body)).await.unwrap_or(false),
         }
     }
 }
 
-async fn drain<B: Body + Unpin>(mut body: B) {
+/// Returns whether the body has ended.
+async fn drain<B: Body + Unpin>(mut body: B) -> bool {
     let mut drained = 0;
-    while let Some(Ok(frame)) = body.frame().await {
-        drained += frame.data_ref().map_or(0, Buf::remaining);
-        if drained > DRAIN_BYTES_MAX {
-            break;
+    while drained <= DRAIN_BYTES_MAX {
+        match body.frame().await {
+            Some(Ok(frame)) => drained += frame.data_ref().map_or(0, Buf::remaining),
+            Some(Err(_)) => return false,
+            None => return true,
         }
     }
+    false
 }

@@ -65,9 +65,9 @@ async fn a_request_with_expect_100_continue_is_refused_before_its_body() {
     let running = run(8);
     let began = time::Instant::now();
     let mut connection = running.connection().await;
-    let headers = format!("expect: 100-continue\r\nconnection: close\r\ncontent-length: {LARGE}");
+    let headers = format!("expect: 100-continue\r\ncontent-length: {LARGE}");
     send(&mut connection, &head("/projections/transitions", &headers)).await;
-    assert!(rest(connection).await.starts_with("HTTP/1.1 401 "));
+    assert_refusal_announces_close(&rest(connection).await);
     assert_eq!(began.elapsed(), Duration::ZERO);
 }
 
@@ -77,6 +77,22 @@ async fn a_body_that_does_not_come_is_not_awaited_for_long() {
     let began = time::Instant::now();
     let mut connection = running.connection().await;
     send(&mut connection, &head("/projections/transitions", &format!("content-length: {LARGE}"))).await;
-    assert!(rest(connection).await.starts_with("HTTP/1.1 401 "));
+    assert_refusal_announces_close(&rest(connection).await);
     assert_eq!(began.elapsed(), Duration::from_secs(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_stays_usable_after_a_refusal_whose_small_body_came_late() {
+    let running = run(8);
+    let mut connection = running.connection().await;
+    send(&mut connection, &head("/projections/transitions", "content-length: 2")).await;
+    time::sleep(Duration::from_millis(300)).await;
+    send(&mut connection, "{}GET /healthz HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
+    let answers = rest(connection).await;
+    assert!(answers.starts_with("HTTP/1.1 401 ") && answers.contains("HTTP/1.1 200 "), "{answers}");
+}
+
+#[track_caller]
+fn assert_refusal_announces_close(answer: &str) {
+    assert!(answer.starts_with("HTTP/1.1 401 ") && answer.contains("\r\nconnection: close\r\n"), "{answer}");
 }
