@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use plimsoll_client::UnixNanos;
 use plimsoll_client::wire::backup::{Manifest, SavedFile};
 use plimsoll_client::wire::http::v1::{BackupPoint, BackupTenant};
 use plimsoll_node::EngineKind;
@@ -100,8 +101,8 @@ impl Backup {
         if is_drill {
             restore.make_drill();
         }
-        let skipped =
-            self.fill(restore, skips_damaged).await.with_context(|| format!("cannot restore {}", self.name))?;
+        let filling = self.fill(restore, skips_damaged, printer);
+        let skipped = filling.await.with_context(|| format!("cannot restore {}", self.name))?;
         for file in skipped {
             printer.remark(format!("the file {file} is damaged in the backup, and was left out"));
         }
@@ -116,17 +117,26 @@ impl Backup {
     }
 
     /// Returns the digests of the files that were skipped.
-    async fn fill(&self, mut restore: Restore, skips_damaged: bool) -> anyhow::Result<Vec<String>> {
-        let mut skipped = Vec::new();
-        let mut facts = self.objects(&self.manifest.facts);
-        while let Some(object) = facts.try_next().await? {
-            restore.add_facts(&object).await?;
+    async fn fill(
+        &self,
+        mut restore: Restore,
+        skips_damaged: bool,
+        printer: &mut Printer,
+    ) -> anyhow::Result<Vec<String>> {
+        restore.look_for_stamps_ahead(
+            UnixNanos::from_rfc3339(&self.point().time).context("the backup has no valid time")?,
+        );
+        self.add_facts_and_events(&mut restore).await?;
+        if let Some(ahead) = restore.stamp_ahead() {
+            printer.remark(format!(
+                "a clock was ahead, up to {:.19}Z: what it has stamped gets new stamps, in the same order",
+                ahead.to_text()
+            ));
+            restore = restore.begin_again_with_new_stamps(&self.point().tenants)?;
+            self.add_facts_and_events(&mut restore).await?;
         }
+        let mut skipped = Vec::new();
         for (tenant, saved) in self.point().tenants.iter().zip(&self.manifest.tenants) {
-            let mut events = self.objects(&saved.events);
-            while let Some(object) = events.try_next().await? {
-                restore.add_events(tenant, &object)?;
-            }
             for list in &saved.files {
                 let files = self.repository.files(list).await?;
                 let copies = stream::iter(&files).map(|file| self.restore_file(&restore, tenant, file, skips_damaged));
@@ -136,6 +146,20 @@ impl Backup {
         }
         restore.finish(&self.point().tenants).await?;
         Ok(skipped)
+    }
+
+    async fn add_facts_and_events(&self, restore: &mut Restore) -> anyhow::Result<()> {
+        let mut facts = self.objects(&self.manifest.facts);
+        while let Some(object) = facts.try_next().await? {
+            restore.add_facts(&object).await?;
+        }
+        for (tenant, saved) in self.point().tenants.iter().zip(&self.manifest.tenants) {
+            let mut events = self.objects(&saved.events);
+            while let Some(object) = events.try_next().await? {
+                restore.add_events(tenant, &object)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the digest of the file if it was skipped.

@@ -8,13 +8,14 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId, TenantId};
 use plimsoll_domain::ledger::Digest;
 use plimsoll_domain::split_mix::SplitMix64;
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::StoredIdentity;
 use plimsoll_store::blobs::{Blobs, IncomingBlob};
 use plimsoll_store::directory::{self, Directory, DirectoryError, EngineKind};
@@ -28,9 +29,10 @@ use plimsoll_wire::backup::{Truncated, decode_records};
 use plimsoll_wire::http::v1::BackupTenant;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::ledger::{Entry, EventError, decode_entry};
-use plimsoll_wire::record::v1::decode_fact;
+use plimsoll_wire::record::v1::{StoredFact, decode_fact};
 use thiserror::Error;
 
+use super::restamping::Times;
 use super::restore_marks::{DRILL, UNFINISHED};
 pub use super::restore_marks::{has_ledger, has_store};
 use crate::platform::system_time;
@@ -96,6 +98,7 @@ pub struct Restore {
     random: SplitMix64,
     directory: Directory,
     is_drill: bool,
+    times: Mutex<Times>,
     /// Keeps a node or another restore out of `path`.
     _lock: File,
 }
@@ -137,6 +140,7 @@ impl Restore {
             random,
             directory,
             is_drill: false,
+            times: Mutex::new(Times::kept()),
             _lock: lock,
         })
     }
@@ -146,9 +150,37 @@ impl Restore {
         self.is_drill = true;
     }
 
+    /// Makes the restore look for stamps from a clock that was ahead. To be called before anything is added.
+    pub fn look_for_stamps_ahead(&mut self, backup_time: UnixNanos) {
+        *self.times() = Times::noting(backup_time, system_time());
+    }
+
+    /// The latest such stamp among the facts and events that were added.
+    pub fn stamp_ahead(&self) -> Option<UnixNanos> {
+        self.times().farthest()
+    }
+
+    /// Checks the events, and starts over. The same facts and events have to be added again, and then get new stamps.
+    pub fn begin_again_with_new_stamps(self, tenants: &[BackupTenant]) -> Result<Self, RestoreError> {
+        self.check_events(tenants)?;
+        let Self { path, projections, writing, ledger, blobs, directory, is_drill, times, _lock: lock, .. } = self;
+        drop((projections, ledger, blobs));
+        join(writing)?;
+        let engine = directory.kind();
+        drop((directory, lock));
+        let times = times.into_inner().unwrap_or_else(PoisonError::into_inner).into_second_pass();
+        Ok(Self { is_drill, times: Mutex::new(times), ..Self::begin(&path, Some(engine))? })
+    }
+
+    fn times(&self) -> MutexGuard<'_, Times> {
+        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Adds an object with facts.
     pub async fn add_facts(&self, object: &[u8]) -> Result<(), RestoreError> {
-        let facts = decode_records(object)?.into_iter().map(decode_fact).collect::<Result<_, _>>()?;
+        let mut facts: Vec<StoredFact> =
+            decode_records(object)?.into_iter().map(decode_fact).collect::<Result<_, _>>()?;
+        facts.iter_mut().for_each(|stored| self.times().pass_fact(&mut stored.fact));
         Ok(self.projections.absorb(facts).await?.into_iter().try_for_each(|outcome| outcome.map(drop))?)
     }
 
@@ -160,7 +192,8 @@ impl Restore {
             match decode_entry(record)? {
                 Entry::Text(part) => texts.push(part),
                 Entry::Events(recorded) => {
-                    for (_, event) in recorded {
+                    for (_, mut event) in recorded {
+                        event.change_times(&mut |time| self.times().pass(time))?;
                         events.push(ReadEvent::read(&event)?);
                     }
                 }
@@ -176,18 +209,13 @@ impl Restore {
 
     /// Checks that each tenant has the events of the backup's point, and makes the directory that of a node.
     pub async fn finish(mut self, tenants: &[BackupTenant]) -> Result<(), RestoreError> {
-        for tenant in tenants {
-            let head = self.ledger.ledger().stream_head(&id_of(tenant)?)?;
-            if head.last.number() != tenant.events || format!("{:032x}", head.history) != tenant.events_digest {
-                return Err(RestoreError::Incomplete(tenant.name.clone()));
-            }
-        }
+        self.check_events(tenants)?;
         plimsoll_cluster::found_cluster(&self.projections).await?;
         let node = self.projections.identity().node;
         self.ledger.begin_again(LedgerId::new(self.random.draw()), SeatId::new(self.random.draw()), node)?;
         let Self { path, projections, writing, ledger, blobs, directory, is_drill, _lock, .. } = self;
         drop((projections, ledger, blobs));
-        writing.join().map_err(|_| io::Error::other("the writer of the store has failed"))?;
+        join(writing)?;
         let engine = directory.kind().name();
         drop(directory);
         if is_drill {
@@ -199,6 +227,22 @@ impl Restore {
         }
         Ok(fs::remove_dir_all(path.join(UNFINISHED))?)
     }
+
+    /// New stamps change the digest of the events, so only the first pass can check it.
+    fn check_events(&self, tenants: &[BackupTenant]) -> Result<(), RestoreError> {
+        for tenant in tenants {
+            let head = self.ledger.ledger().stream_head(&id_of(tenant)?)?;
+            let has_digest = format!("{:032x}", head.history) == tenant.events_digest || self.times().are_moved();
+            if head.last.number() != tenant.events || !has_digest {
+                return Err(RestoreError::Incomplete(tenant.name.clone()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn join(writing: JoinHandle<()>) -> io::Result<()> {
+    writing.join().map_err(|_| io::Error::other("the writer of the store has failed"))
 }
 
 /// Removes what an interrupted restore has left, and marks the folder of this one. Other files in those places are the user's.

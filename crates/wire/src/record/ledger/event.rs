@@ -2,6 +2,7 @@
 
 use plimsoll_domain::id::Region;
 use plimsoll_domain::ledger::{Digest, Event, EventBody, Origin, Sequence, Text, packages};
+use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::payload::{self, EventError, EventKind};
@@ -30,6 +31,39 @@ pub struct RecordedEvent {
     pub payload: Vec<u8>,
 }
 
+/// The fields of payloads that say when something has happened, by a clock of the cluster.
+const TIME_FIELDS: [&str; 11] = [
+    "accepted_at",
+    "admitted_at",
+    "at",
+    "created_at",
+    "deployed_at",
+    "ended_at",
+    "recorded_at",
+    "since",
+    "started_at",
+    "state_since",
+    "taken_at",
+];
+
+fn change_times(value: &mut Value, change: &mut dyn FnMut(UnixNanos) -> UnixNanos) {
+    match value {
+        Value::List(items) => items.iter_mut().for_each(|item| change_times(item, change)),
+        Value::Map(fields) => {
+            for (name, field) in fields {
+                if let Value::Text(text) = field
+                    && TIME_FIELDS.contains(&name.as_str())
+                    && let Some(time) = UnixNanos::parse(text)
+                {
+                    *text = change(time).to_text();
+                }
+                change_times(field, change);
+            }
+        }
+        Value::Boolean(_) | Value::Integer(_) | Value::Text(_) => {}
+    }
+}
+
 impl From<&Event> for RecordedEvent {
     fn from(event: &Event) -> Self {
         Self::new(event, None)
@@ -55,6 +89,19 @@ impl RecordedEvent {
         let Value::Map(mut fields) = Value::from_cbor(&self.payload).ok()? else { return None };
         let Value::Text(region) = fields.remove(REGION)? else { return None };
         Region::parse(region).ok()
+    }
+
+    /// Replaces each time that a clock of the cluster has given it. Times of git and of forges stay, and so do all in the payloads of
+    /// packages, whose manifests have digests.
+    pub fn change_times(&mut self, change: &mut dyn FnMut(UnixNanos) -> UnixNanos) -> Result<(), EventError> {
+        let is_of_package = matches!(self.event()?.body, EventBody::Packages(_));
+        self.origin.created_at = change(self.origin.created_at);
+        if let (Ok(mut payload), false) = (Value::from_cbor(&self.payload), is_of_package) {
+            change_times(&mut payload, change);
+            self.payload = payload.to_cbor();
+            self.payload_digest = Digest::of(&self.payload);
+        }
+        Ok(())
     }
 
     /// The long text that it names, if it names one. Most events are not read for that.
