@@ -181,6 +181,15 @@ groups:
           summary: "The wall clock of {{ $labels.instance }} was stepped by {{ $value }} s, and the node has not followed"
           section: docs/operate/troubleshooting.md#plimsollclockstepped
 
+      - alert: PlimsollStampsAhead
+        expr: plimsoll_stamps_ahead_seconds > 60
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has stamps from a clock that was ahead, and refuses what it would put in the wrong order"
+          section: docs/operate/troubleshooting.md#plimsollstampsahead
+
       - alert: PlimsollUnheard
         expr: plimsoll_unheard_seconds > 0
         for: 1m

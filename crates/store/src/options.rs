@@ -39,6 +39,11 @@ pub struct Options {
 }
 
 impl Options {
+    /// How far a stamp may lie in the future although all clocks are right: one may have been a little ahead, and this one a little behind.
+    pub(crate) const fn stamps_ahead_max(&self) -> Duration {
+        self.drift_max.saturating_mul(2)
+    }
+
     /// Small caches and no limits: for offline tools, and as a base for other options.
     pub fn unlimited(wall_clock: WallClock) -> Self {
         Self {

@@ -81,6 +81,8 @@ pub(crate) struct Peer {
     pub(crate) tunnel_reason: Option<String>,
     /// Set by `feed_in`, and cleared with the connection.
     pub(crate) heartbeat: Option<Heartbeat>,
+    /// Whether its latest feed ended at a stamp from the future (`feed_in`).
+    pub(crate) has_stamps_ahead: bool,
     /// Samples of its time against this node's steady clock (`feed_in`).
     pub(crate) clock: ClockFilter,
     /// Its latest answer to the question `time` (`clock_readings`), cleared with the connection.
@@ -129,6 +131,7 @@ impl Peer {
             compared_wall_ahead: Skew::default(),
             last_seen: None,
             is_replaced: false,
+            has_stamps_ahead: false,
             trouble: None,
             reconciled_departures: 0,
             is_collected: false,

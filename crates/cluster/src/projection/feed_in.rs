@@ -151,9 +151,11 @@ impl<'a> Follower<'a> {
 
     async fn run(mut self) -> FeedEnd {
         let end = self.listen().await;
+        let has_stamps_ahead = matches!(end, FeedEnd::Store(WriteError::FromTheFuture(_)));
+        self.context.roster.update(self.peer, |peer| peer.has_stamps_ahead = has_stamps_ahead);
         // This node's clock may be the wrong one. Under constant writes each feed would then end at its first page, before any
         // heartbeat could show that.
-        if let FeedEnd::Store(WriteError::FromTheFuture(_)) = end {
+        if has_stamps_ahead {
             // If this fails, the next feed tries again.
             drop(timeout(COMPARING_TIME_MAX, self.compare_clocks()).await);
         }

@@ -5,6 +5,8 @@
 //! with one peer, because no feed carries the facts of gone members. A restored node runs it with all peers, for the facts that it had
 //! stamped itself.
 //!
+//! A peer with stamps from the future counts as lost: their time may come within seconds, or in a year.
+//!
 //! A new node that finds no ready peer goes on without one, and so begins a cluster. With [`Bootstrap::Never`] it waits instead.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -120,7 +122,7 @@ fn is_settled(context: &Context) -> bool {
 struct Target {
     sequence: u64,
     is_ready: bool,
-    /// Since when the peer has been disconnected.
+    /// Since when the peer has been disconnected, or its feed has been refused.
     lost: Option<Instant>,
 }
 
@@ -139,7 +141,7 @@ impl<'a> InitialSync<'a> {
 
     async fn run(mut self, joined: bool) {
         loop {
-            let missing = self.update_targets();
+            let missing = self.update_targets(joined);
             if self.is_over(missing, joined) {
                 return;
             }
@@ -152,10 +154,12 @@ impl<'a> InitialSync<'a> {
     }
 
     /// Updates the targets, and returns how many feed entries are missing.
-    fn update_targets(&mut self) -> u64 {
+    fn update_targets(&mut self, joined: bool) -> u64 {
         let targets = &mut self.targets;
         let missing = self.context.roster.view(|peers| {
             let mut missing = 0_u64;
+            // A new node needs the data from some peer.
+            let has_other_source = joined || peers.values().any(|peer| peer.link.is_some() && !peer.has_stamps_ahead);
             for (node, peer) in peers.iter().filter(|(_, peer)| !peer.entry.gone) {
                 if let Some(heartbeat) = peer.heartbeat {
                     let fresh = || Target { sequence: heartbeat.sequence, is_ready: false, lost: None };
@@ -165,7 +169,8 @@ impl<'a> InitialSync<'a> {
                     target.sequence = target.sequence.min(heartbeat.sequence);
                 }
                 let Some(target) = targets.get_mut(node) else { continue };
-                target.lost = if peer.link.is_some() { None } else { target.lost.or_else(|| Some(Instant::now())) };
+                let is_lost = peer.link.is_none() || (peer.has_stamps_ahead && has_other_source);
+                target.lost = is_lost.then(|| target.lost.unwrap_or_else(Instant::now));
                 if target.lost.is_none_or(|lost| lost.elapsed() < ALONE_AFTER) {
                     missing = missing.saturating_add(target.sequence.saturating_sub(peer.watermark.sequence));
                 }

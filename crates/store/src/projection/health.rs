@@ -58,6 +58,11 @@ impl Projections {
         layout::read_meta(&*self.engine, layout::CLOCK, v1::decode_number).map(UnixNanos::new)
     }
 
+    /// How far the latest stamp lies after `now`, if that is more than the drift of clocks explains.
+    pub fn stamps_ahead(&self, now: UnixNanos) -> Option<Duration> {
+        Some(self.latest_time().ok()?.since(now)).filter(|ahead| *ahead > self.stamps_ahead_max)
+    }
+
     /// Refuses clients' writes from now on, or accepts them again.
     pub fn set_fence(&self, fence: Option<Fence>) {
         *self.shared.fence.write().unwrap_or_else(PoisonError::into_inner) = fence;

@@ -59,6 +59,7 @@ pub struct Projections {
     queue_bytes: Arc<Semaphore>,
     identity: StoredIdentity,
     format: Format,
+    pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Arc<watch::Sender<Horizon>>,
 }
 
@@ -88,7 +89,8 @@ impl Projections {
         let (queue, requests) = mpsc::channel(QUEUE_REQUESTS_MAX);
         let writer = Writer::new(committer, requests);
         let queue_bytes = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
-        let projections = Self { engine, shared, queue, queue_bytes, identity, format, horizon };
+        let stamps_ahead_max = options.stamps_ahead_max();
+        let projections = Self { engine, shared, queue, queue_bytes, identity, format, stamps_ahead_max, horizon };
         Ok((projections, writer))
     }
 

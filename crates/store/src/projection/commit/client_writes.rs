@@ -2,11 +2,11 @@
 
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::projection::{
-    Body, Expectation, Fact, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
+    Body, Expectation, Fact, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 
-use crate::error::WriteError;
+use crate::error::{Fence, WriteError};
 use crate::projection::commit::committer::Group;
 use crate::projection::commit::request::{Accepted, Post};
 
@@ -30,6 +30,7 @@ impl Group<'_> {
         }
         self.check_room()?;
         if verdict == Verdict::Accept {
+            self.check_no_stamp_ahead(&submission, &head.projection)?;
             self.check_quota(tenant, head.projection.refs.count + new_refs(&submission.transition, &rows))?;
         }
         self.observe_times(&submission)?;
@@ -77,6 +78,14 @@ impl Group<'_> {
         let observed = self.state.clock.observe_told(now, told);
         let clock_lag = &self.state.options.clock_lag;
         observed.map_err(|drift| WriteError::AheadOfClock { field, time, now, drift, clock_lag: clock_lag() })
+    }
+
+    /// Refuses a post with a time while its artifact has a status or a retirement from a clock that was ahead. It would count as older.
+    fn check_no_stamp_ahead(&self, submission: &Submission, projection: &Projection) -> Result<(), WriteError> {
+        let status_at = projection.winner.as_ref().map(|winner| winner.place.time());
+        let latest = status_at.max(projection.tombstone.map(|tombstone| tombstone.time));
+        let is_ahead = latest.is_some_and(|latest| latest.since(self.now) > self.state.options.stamps_ahead_max());
+        if is_ahead && submission.occurred_at.is_some() { Err(WriteError::Fenced(Fence::Ahead)) } else { Ok(()) }
     }
 
     /// `refs` is how many the artifact would have.
