@@ -43,6 +43,7 @@ impl Exit {
     /// The exit code of a request that failed.
     pub(crate) fn of_error(error: &Error) -> Self {
         match error.cause() {
+            _ if error.follows_lost_attempt() => Self::Transient,
             Cause::InvalidArgument { .. } | Cause::FeedMoved { .. } => Self::Refused,
             Cause::Connect(_) | Cause::Timeout { .. } | Cause::Dropped(_) => Self::Transient,
             Cause::Problem(problem) => Self::of_problem(problem),
@@ -78,6 +79,7 @@ mod tests {
                 | Kind::TransitionConflict
                 | Kind::ResolvedRefConflict
                 | Kind::MemberConnected
+                | Kind::QuorumAtRisk
                 | Kind::LedgerFormed
                 | Kind::PullRequestMerged
                 | Kind::PullRequestFull

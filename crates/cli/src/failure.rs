@@ -184,6 +184,7 @@ impl Failure {
         let own = |name: &str, title: &str, detail: String| json!({"type": format!("urn:plimsoll:client:{name}"), "title": title, "detail": detail});
         Some(match self {
             Self::Request { error, .. } => match error.cause() {
+                _ if error.follows_lost_attempt() => json!(Problem::new(Kind::OutcomeUnknown, error.to_string())),
                 Cause::Problem(problem) => json!(problem),
                 cause @ Cause::InvalidArgument { .. } => {
                     own("invalid-argument", "An argument is invalid", cause.to_string())
@@ -305,7 +306,7 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
         Some(Kind::AheadOfClock) => {
             "Compare the clocks of the writer and the node. The same command succeeds once that time has come."
         }
-        Some(Kind::NoMajority) => "See which members are missing: plimsoll status",
+        Some(Kind::NoMajority | Kind::QuorumAtRisk) => "See which members are missing: plimsoll status",
         Some(Kind::ProductUnavailable) => "Try another node with --url. plimsoll status shows what this one runs.",
         Some(Kind::NotReady) => "The same command may succeed later; plimsoll status shows the reason.",
         Some(Kind::NotYetReplicated) => "Wait longer: --wait accepts up to 60 seconds.",

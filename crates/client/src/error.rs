@@ -11,7 +11,7 @@ use crate::endpoint_choice::ENDPOINTS_MAX;
 
 /// A request that failed, after all the attempts it was given.
 #[derive(Debug, thiserror::Error)]
-#[error("{cause}")]
+#[error("{cause}{}", if self.follows_lost_attempt() { "; an earlier attempt may still take effect" } else { "" })]
 pub struct Error {
     cause: Cause,
     outcome: Outcome,
@@ -52,6 +52,13 @@ impl Error {
     #[must_use]
     pub const fn outcome(&self) -> Outcome {
         self.outcome
+    }
+
+    /// Whether the last attempt changed nothing, but an earlier one has an unknown outcome. The last cause is then no proof that the
+    /// request has failed: a `412` may be followed by the write itself.
+    #[must_use]
+    pub fn follows_lost_attempt(&self) -> bool {
+        self.outcome == Outcome::Unknown && self.cause.outcome() == Outcome::NotApplied
     }
 
     /// The number of attempts.

@@ -6,13 +6,12 @@ use std::num::NonZeroU32;
 use http::StatusCode;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use plimsoll_wire::http::v1::{Accepted, NewTransition, PostTransition};
-use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use crate::ack::Ack;
 use crate::attempts::Repeat;
 use crate::call::{Answer, Call, Client, decode, unexpected};
-use crate::error::{Error, Outcome};
+use crate::error::Error;
 use crate::route::Route;
 use crate::transport::header_value;
 
@@ -64,8 +63,8 @@ impl Client {
     ///
     /// With a [`Precondition`], a retry goes to another node only if the transition was certainly not applied.
     /// Otherwise it stays with the same node, because only that one recognises the repetition before it checks the
-    /// condition. So 412 means that this transition is not on the responding node, even if an earlier response was
-    /// lost. But the node compares with its own state, and after a switch it can be behind the node from which you read
+    /// condition. So 412 means that this transition is not on the responding node now, though a lost attempt may
+    /// [still arrive](Error::follows_lost_attempt). The node compares with its own state, and after a switch it can be behind the node from which you read
     /// the version. Read the artifact again, with the same client, before you post again.
     ///
     /// If the client has posted to the artifact before, and you give no `committed_version`, it adds
@@ -94,15 +93,9 @@ impl Client {
             }
         }
         let (route, result) = self.call_somewhere(&call).await;
-        match result {
-            Ok(answer) => {
-                let posted = posted(&answer)?;
-                self.remember(&route, &posted);
-                Ok(posted)
-            }
-            Err(error) if error.kind() == Some(Kind::ProjectionMoved) => Err(error.with_outcome(Outcome::NotApplied)),
-            Err(error) => Err(error),
-        }
+        let posted = posted(&result?)?;
+        self.remember(&route, &posted);
+        Ok(posted)
     }
 
     /// Like [`Client::post`], for a transition with a status and without a time.

@@ -162,19 +162,20 @@ async fn a_lost_201_under_a_precondition_is_repeated_under_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_412_says_that_the_transition_is_not_there() {
+async fn a_412_says_that_nothing_was_stored_unless_an_attempt_was_lost() {
     let moved = || Reply::problem(Kind::ProjectionMoved);
     for script in [
         vec![moved()],
         vec![Reply::Refuse, moved()],
         vec![Reply::problem(Kind::RateLimited), moved()],
         vec![Reply::problem(Kind::Overloaded), moved()],
-        vec![Reply::Drop, moved()],
     ] {
         let (result, _) = post(script, &if_match()).await;
         let error = result.unwrap_err();
         assert_eq!((error.kind(), error.outcome()), (Some(Kind::ProjectionMoved), Outcome::NotApplied));
     }
+    let (result, _) = post(vec![Reply::Drop, moved()], &if_match()).await;
+    assert_eq!(result.unwrap_err().outcome(), Outcome::Unknown);
 }
 
 #[tokio::test(start_paused = true)]

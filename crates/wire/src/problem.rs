@@ -147,6 +147,8 @@ kinds! {
     ResolvedRefConflict = "resolved-ref-conflict", 409, "The ref is already resolved to something else";
     /// A connected member cannot be removed: let it leave, or stop it first. A node cannot leave while another one has the same id.
     MemberConnected = "member-connected", 409, "The member is still connected";
+    /// The ledger needs this member: without it, the members that are up would have no quorum. Nothing has changed.
+    QuorumAtRisk = "quorum-at-risk", 409, "The ledger would lose its quorum";
     /// A ledger is formed only once, and one with a quorum needs no recovery.
     LedgerFormed = "ledger-formed", 409, "The cluster already has a ledger";
     /// A merged pull request stays merged, so another state cannot be reported.

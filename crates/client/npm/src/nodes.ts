@@ -3,7 +3,7 @@
 import type { Ack } from "./ack.js";
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { isProblem, ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { isProblem, outcomeUnknown, ProblemError, readProblem, UnansweredError } from "./problem.js";
 
 /** How a client is made. */
 export interface Options {
@@ -46,6 +46,12 @@ const NAMED = /^\/(directives|environments|packages|pull-requests|uploads|valida
 
 /** What can be posted again as it is. */
 const REPEATABLE = new Set(["/projections/cursors", "/projections/transitions"]);
+
+/** The problems after which a write is stored, or may be. */
+const MAY_HAVE_EFFECT = new Set(["internal", "outcome-unknown", "storage-failed", "under-replicated"]);
+
+/** The codes of Node.js for a connection that was never made. */
+const NO_CONNECTION = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"]);
 
 /** An answer, and who gave it. */
 export interface Answered {
@@ -90,11 +96,18 @@ export class Nodes {
     }
     const body = write(call.body, headers);
     const isRead = method === "GET";
+    const isWrite = !isRead && path !== "/projections/cursors";
     if (!isRead && NAMED.test(path) && !isBytes(call.body) && !headers.has("idempotency-key")) {
       headers.set("idempotency-key", uuidV7());
     }
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
     let deadline: number | undefined;
+    let mayTakeEffect = false;
+    // After a lost attempt, a refusal of the next one proves nothing: the first may still arrive.
+    const outcome = (failure: Failure | undefined) =>
+      mayTakeEffect && failure?.error instanceof ProblemError && failure.isWithoutEffect
+        ? outcomeUnknown(failure.error)
+        : failure?.error;
     for (let pause = PAUSE_MS.first; ; pause = Math.min(2 * pause, PAUSE_MS.longest)) {
       let failure: Failure | undefined;
       for (const endpoint of which()) {
@@ -103,13 +116,14 @@ export class Nodes {
         let tried = await attempt();
         if ("error" in tried && this.#mayHaveExpired(tried.error)) tried = await attempt();
         if ("response" in tried) return { ...tried, endpoint };
-        if (!mayRepeat || !(tried.isPassing || lacksPosition(call, tried.error))) throw tried.error;
+        if (!mayRepeat || !(tried.isPassing || lacksPosition(call, tried.error))) throw outcome(tried);
+        mayTakeEffect ||= isWrite && !tried.isWithoutEffect;
         failure = tried;
       }
       // From the first failure on: one node that hangs behind a load balancer must not use up the time of the others.
       deadline ??= Date.now() + (this.#options.patienceMs ?? 10_000);
       const wait = (failure?.retryAfterMs ?? 0) + pause * (0.5 + Math.random() / 2);
-      if (Date.now() + wait > deadline) throw failure?.error;
+      if (Date.now() + wait > deadline) throw outcome(failure);
       await sleep(wait, signal);
     }
   }
@@ -155,7 +169,7 @@ export class Nodes {
       signal?.throwIfAborted();
       endpoint.noteFailure();
       const error = new UnansweredError(`${endpoint.url} has not answered: ${reason(cause)}`, { cause });
-      return { error, isPassing: true };
+      return { error, isPassing: true, isWithoutEffect: isUnsent(cause) };
     } finally {
       clearTimeout(timer);
     }
@@ -180,12 +194,20 @@ async function authorize(headers: Headers, token: Options["token"]): Promise<voi
   }
 }
 
-/** A request that a node has not carried out, as far as is known. */
+/** An attempt that has not succeeded, as far as is known. */
 interface Failure {
   error: Error;
   /** Whether another node may do it, or the same one later. */
   isPassing: boolean;
+  /** Whether this attempt has certainly changed nothing, and never will. */
+  isWithoutEffect: boolean;
   retryAfterMs?: number;
+}
+
+/** Whether `fetch` has failed before it had a connection. A browser does not say. */
+function isUnsent(error: unknown): boolean {
+  const { code, cause } = error as Error & { code?: string };
+  return NO_CONNECTION.has(code ?? "") || (cause instanceof Error && isUnsent(cause));
 }
 
 async function failure(endpoint: Endpoint, response: Response): Promise<Failure> {
@@ -194,13 +216,14 @@ async function failure(endpoint: Endpoint, response: Response): Promise<Failure>
   if (problem === null) {
     endpoint.noteFailure();
     const error = new UnansweredError(`${endpoint.url} has answered with ${status}, and not as a node does`);
-    return { error, isPassing: status >= 500 };
+    return { error, isPassing: status >= 500, isWithoutEffect: status < 500 };
   }
   const name = problem.type.split(":").pop();
   if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();
   const isPassing = [408, 423, 429, 500, 503].includes(status) || name === "outcome-unknown" || name === "disk-full";
   const retryAfterMs = 1_000 * (Number(headers.get("retry-after")) || 0);
-  return { error: new ProblemError(problem, headers), isPassing, retryAfterMs };
+  const isWithoutEffect = !MAY_HAVE_EFFECT.has(name ?? "");
+  return { error: new ProblemError(problem, headers), isPassing, isWithoutEffect, retryAfterMs };
 }
 
 /** Whether a read has failed because its node does not have its position. Another member may have it. */

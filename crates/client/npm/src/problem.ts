@@ -38,6 +38,17 @@ export class ProblemError extends Error {
   }
 }
 
+/** The error of a write whose retry was refused, while an earlier attempt may still arrive. Its `cause` is that refusal. */
+export function outcomeUnknown(refusal: ProblemError): ProblemError {
+  const problem: Problem<"outcome-unknown"> = {
+    type: `${PREFIX}outcome-unknown`,
+    status: 504,
+    title: "The outcome is not known yet",
+    detail: `an earlier attempt may still take effect, although the last one was refused: ${refusal.message}`,
+  };
+  return Object.assign(new ProblemError(problem, refusal.headers), { cause: refusal });
+}
+
 /** No node has answered. */
 export class UnansweredError extends Error {
   override readonly name = "UnansweredError";

@@ -176,6 +176,16 @@ async fn a_delete_whose_answer_is_lost_never_moves() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refusal_after_a_lost_attempt_says_that_the_attempt_may_still_take_effect() {
+    let world = World::at_a(|builder| builder).await;
+    world.a.expect([Reply::Drop]);
+    world.b.expect([Reply::problem(Kind::TransitionConflict)]);
+    let error = world.post(&PostOptions::default()).await.unwrap_err();
+    assert!(error.follows_lost_attempt());
+    assert!(error.to_string().ends_with("an earlier attempt may still take effect"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_delete_that_certainly_did_nothing_moves() {
     for token in [None, Some(TOKEN)] {
         let world = World::at_a(|builder| builder).await;
@@ -200,7 +210,7 @@ async fn a_post_under_a_precondition_moves_only_while_it_certainly_was_not_appli
     let world = World::at_a(|builder| builder).await;
     world.a.expect([Reply::Drop, Reply::problem(Kind::NotReady), Reply::problem(Kind::ProjectionMoved)]);
     let error = world.post(&if_match()).await.unwrap_err();
-    assert_eq!((error.kind(), error.outcome()), (Some(Kind::ProjectionMoved), Outcome::NotApplied));
+    assert_eq!((error.kind(), error.outcome()), (Some(Kind::ProjectionMoved), Outcome::Unknown));
     assert_eq!(world.finished().map(|seen| seen.len()), [3, 0, 0]);
 
     let world = World::at_a(|builder| builder).await;
