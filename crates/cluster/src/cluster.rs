@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -77,6 +78,11 @@ impl Cluster {
         // A node starts its ledger only once.
         let _ = context.ledger.set(consensus.downgrade());
         Ok(consensus)
+    }
+
+    /// Tells the members that ask that this node starts no ledger, so that they do not wait for it to join.
+    pub fn run_without_ledger(&self) {
+        self.context.runs_without_ledger.store(true, Ordering::Relaxed);
     }
 
     /// Starts to serve this node's files to its peers, and to keep `copies` replicas of each.

@@ -11,8 +11,10 @@
 //!
 //! - `handle` is the interface and starts the tasks. `shared` has all state that they share. `seat` is the running Raft server.
 //! - A write passes through `submitting`, `command_queue`, `forwarding` and `deciding`. A linearizable read uses `read_index`.
-//! - `election` has pre-vote and heartbeats, `leadership` has check-quorum. `bootstrap`, `voters` and `quorum_recovery` change the Raft membership.
-//! - `rpc_handlers` answers peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
+//! - `election` has pre-vote and heartbeats, `leadership` has check-quorum, and `hand_over` picks the successor of a leader that stops.
+//! - `bootstrap`, `voters` and `quorum_recovery` change the Raft membership. `removal` refuses changes that would cost the quorum.
+//! - `rollback` notices a seat on an older copy of its disk, and `split_brain` a second ledger.
+//! - `rpc_handlers` and `raft_handlers` answer peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
 //! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
 //! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft. `log_writes` watches the pace of the disk.
 
@@ -22,6 +24,7 @@ mod deciding;
 mod election;
 mod error;
 mod forwarding;
+mod hand_over;
 mod handle;
 mod leadership;
 mod leases;
@@ -30,9 +33,12 @@ mod log_writes;
 mod peer_status;
 mod peers;
 mod quorum_recovery;
+mod raft_handlers;
 mod raft_network;
 mod read_index;
 mod rejoining;
+mod removal;
+mod rollback;
 mod rpc_handlers;
 mod runtime;
 mod seat;
@@ -52,6 +58,8 @@ pub(crate) use handle::WeakConsensus;
 pub use handle::{Consensus, ConsensusOptions};
 pub use leases::{LEASE_MAX, Leases, OUTPUT_BYTES_MAX};
 pub use peers::{Alone, Asking, Peers, Unanswered};
+pub use removal::QuorumRisk;
+pub(crate) use removal::{check_forget, check_leave};
 pub use state_machine::Progress;
 pub use status::{LedgerState, LedgerStatus};
 pub use tasks::ConsensusTask;

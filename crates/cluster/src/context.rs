@@ -5,7 +5,7 @@ pub(crate) mod handing_on;
 pub(crate) mod lifecycle;
 pub(crate) mod seeds;
 
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -57,6 +57,8 @@ pub(crate) struct Context {
     pub(crate) projections: Projections,
     /// Set when the node starts its ledger.
     pub(crate) ledger: OnceLock<WeakConsensus>,
+    /// Set instead if it starts none.
+    pub(crate) runs_without_ledger: AtomicBool,
     /// Set when the node starts to store files of packages.
     pub(crate) blobs: OnceLock<Blobs>,
 }

@@ -30,7 +30,7 @@ use crate::context::{Context, is_set};
 use crate::members::cluster_id::{self, Claim};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
-use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO};
+use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO, NO_LEDGER};
 use crate::members::{admission, clock_readings, handing_on};
 use crate::net::link::{
     Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
@@ -414,8 +414,11 @@ async fn fetch(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, 
     }
 }
 
-/// Status 503 tells the caller that the request had no effect.
+/// Statuses 503 and 404 tell the caller that the request had no effect.
 async fn ledger(context: &Context, peer: NodeId, body: Incoming) -> Result<Body, Refused> {
+    if context.runs_without_ledger.load(Ordering::Relaxed) {
+        return Err(Refused::Status(NO_LEDGER));
+    }
     let unavailable = Refused::Status(StatusCode::SERVICE_UNAVAILABLE);
     let ledger = context.ledger.get().and_then(WeakConsensus::upgrade).filter(|_| !context.is_out_of_ledger());
     let Some(ledger) = ledger else { return Err(unavailable) };

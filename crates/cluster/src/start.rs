@@ -1,6 +1,7 @@
 //! Builds the context from the stored state, and starts and stops the tasks of the cluster.
 
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use plimsoll_store::error::Fence;
@@ -76,6 +77,7 @@ pub(crate) async fn start(
         handing_on: HandingOn::default(),
         projections,
         ledger: OnceLock::new(),
+        runs_without_ledger: AtomicBool::new(false),
         blobs: OnceLock::new(),
     });
     if context.seeds.addresses.is_empty() || !context.roster.is_empty() {

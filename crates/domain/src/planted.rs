@@ -131,6 +131,12 @@ bugs! {
     NoDetour = "no-detour",
     /// A voter that waits for its disk counts as lost. Breaks *available*.
     SlowVoterLost = "slow-voter-lost",
+    /// A retry's refusal is passed on, although the first attempt is still on its way. Breaks *refused*.
+    RefusalOvertaken = "refusal-overtaken",
+    /// No member notices a voter that was started on an old copy of its disk. Breaks *live*.
+    RollbackUnnoticed = "rollback-unnoticed",
+    /// A member that is down may become the only voter. Breaks *ready*.
+    DeadVoterChosen = "dead-voter-chosen",
 }
 
 impl fmt::Display for Bug {

@@ -24,8 +24,10 @@ use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
 use crate::http::access::Access;
 use crate::http::app::{App, Inner, RequestState};
+use crate::http::handing_on::{self, BehindMark};
 use crate::http::https;
 use crate::http::issuers::{self, Issuers};
+use crate::http::middleware::Api;
 use crate::http::rate_limits::RateLimits;
 use crate::http::remote_server::Dialer;
 use crate::http::server::{self, Server};
@@ -119,14 +121,17 @@ async fn start(
 
     let (stop, stopping) = watch::channel(false);
     let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_wall_clock());
+    let directory = platform.directory.as_ref().map(Directory::path);
     let app = App::new(Inner {
+        has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
+        behind_mark: BehindMark::open(directory, ledger.as_ref()),
         projections,
         region: options.region.clone(),
         clock,
         cluster,
         ledger,
         lacks_peer_port,
-        is_drill: platform.directory.as_ref().is_some_and(|directory| restore_marks::is_drill(directory.path())),
+        is_drill: directory.is_some_and(restore_marks::is_drill),
         access: access(&options, issuers),
         rate_limits: RateLimits::new(options.rate),
         metrics: Metrics::new(ROUTES.measured()),
@@ -145,10 +150,7 @@ async fn start(
     let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
 
     let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.cors_origins, random.draw());
-    if let Some(cluster) = &app.cluster {
-        // It catches the panics of handlers, as the server does.
-        supervisor.spawn_essential(api.clone().serve_handed_on(cluster.take_handed_on()));
-    }
+    start_handing_on(&app, &api, &mut supervisor);
     let grace = options.shutdown_grace;
     let server = Server { api, app: app.clone(), date_header: platform.date_header, grace };
     let http = server::serve(platform.listener, server, options.connections_max);
@@ -252,6 +254,14 @@ fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platfor
     if app.cluster.is_none() && !app.lacks_peer_port {
         supervisor.spawn_essential(app.clock.clone().follow_alone());
     }
+}
+
+/// Starts both ends of what a member with a full disk hands on.
+fn start_handing_on(app: &App, api: &Api, supervisor: &mut Supervisor) {
+    let Some(cluster) = &app.cluster else { return };
+    // It catches the panics of handlers, as the server does.
+    supervisor.spawn_essential(api.clone().serve_handed_on(cluster.take_handed_on()));
+    supervisor.spawn_essential(handing_on::clear_mark(app.clone()));
 }
 
 /// Starts the node's part in its cluster, where it has one.

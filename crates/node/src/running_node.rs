@@ -147,12 +147,15 @@ impl RunningNode {
         }
     }
 
-    /// Stops taking connections, lets requests finish within the grace, writes and syncs what is queued, and closes
-    /// the store.
+    /// Hands over the lead of the ledger, stops taking connections, lets requests finish within the grace, writes and syncs what is
+    /// queued, and closes the store.
     ///
     /// # Errors
     /// [`StopError`]; the node has stopped all the same.
     pub async fn stop(mut self) -> Result<(), StopError> {
+        if let Some(ledger) = &self.app.ledger {
+            ledger.hand_over().await;
+        }
         self.stop.send_replace(true);
         let served = self.server.ended().await;
         self.supervisor.stop().await;

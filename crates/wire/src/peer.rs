@@ -21,6 +21,7 @@
 //! | 15 | promises in feeds, and the question `tip` |
 //! | 16 | the questions `time` and `echo`, and requests that members pass on |
 //! | 17 | the descriptions of merges, and objections to deployments |
+//! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
 
 pub mod blobs;
 pub mod ledger;
@@ -34,7 +35,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 17;
+pub const NEWEST: u16 = 18;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -80,6 +81,9 @@ pub const PASSES_ON: u16 = 16;
 
 /// From this version on nodes know the descriptions of merges, and objections to deployments.
 pub const HAS_DESCRIPTIONS: u16 = 17;
+
+/// From this version on nodes know the ledger's questions `MayLead`, `HandOver` and `RolledBack`.
+pub const HANDS_OVER: u16 = 18;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

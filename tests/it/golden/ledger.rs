@@ -333,6 +333,13 @@ fn golden_ledger_requests() {
     ] {
         expect_frame(6, &format!("ledger-asks-{name}"), &question, &encode_question(&question), decode_question);
     }
+    for (name, question) in [
+        ("may-lead", Question::MayLead(ledger)),
+        ("hand-over", Question::HandOver { to, ballot: BALLOT, last: Some(place(9)) }),
+        ("rolled-back", Question::RolledBack(to)),
+    ] {
+        expect_frame(18, &format!("ledger-asks-{name}"), &question, &encode_question(&question), decode_question);
+    }
 }
 
 #[test]

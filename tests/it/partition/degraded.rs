@@ -158,11 +158,19 @@ fn a_node_whose_disk_is_full_hands_its_ledger_writes_on() {
     let deployed = json!({"commit": format!("acme/web@{}", "a".repeat(40))});
     let deployed = ask(&cluster, 1, ("PUT", "/environments/production"), &[], &deployed);
     assert!(deployed.status < 300, "{deployed:?}");
-    let latest = ask(&cluster, 1, ("GET", "/directives/login"), &[("plimsoll-consistency", "latest")], &Value::Null);
-    for told in [latest.text, cluster.status(1)["trouble"].to_string()] {
+    let read = || ask(&cluster, 1, ("GET", "/directives/login"), &[], &Value::Null);
+    for told in [read().text, cluster.status(1)["trouble"].to_string()] {
         assert!(told.contains("disk") && told.contains("full"), "{told}");
     }
+
+    // It must not forget that it lacks the write, although it has room again.
+    cluster.kill(1);
     disk.make_room();
+    cluster.network.cut_off(&[1]);
+    cluster.start(1);
+    assert_eq!(read().problem(), "no-majority");
+    cluster.network.mend();
     all_vote(&cluster);
-    until("the node has caught up", || ask(&cluster, 1, ("GET", "/directives/login"), &[], &Value::Null).status == 200);
+    until("the node has caught up", || read().status == 200);
+    until("it has removed its mark", || !cluster.data(1).join("ledger-is-behind").exists());
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use openraft::SnapshotPolicy;
 use plimsoll_domain::id::{LedgerId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_store::ledger::LedgerWriter;
@@ -18,16 +17,13 @@ use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::{sleep, timeout};
 
 use super::error::{FormError, StartError};
-use super::log_store::LogStore;
 use super::peer_status::{self, PeerStatus, log_rank};
-use super::raft_network::Network;
+use super::rollback;
 use super::seat::Seat;
 use super::shared::Shared;
 use super::split_brain;
-use super::state_machine::StateMachine;
 use super::status::LedgerState;
 use super::timing::RPC_TIMEOUT;
-use super::translate::Raft;
 use super::voters;
 
 /// How long a promise to a new ledger binds a node. It outlasts the proposer's wait for the other promises.
@@ -39,9 +35,6 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a node checks that it is in the Raft membership.
 const TICK: Duration = Duration::from_secs(1);
 const TICKS_PER_DIVERGENCE_CHECK: u64 = 10;
-
-/// The leader lease: for this long after hearing from the leader, a voter refuses other candidates.
-const LEADER_LEASE_MS: u64 = 500;
 
 /// Collects the promises of all members, creates the ledger, and waits for them to join.
 pub(super) async fn form(shared: &Arc<Shared>) -> Result<LedgerId, FormError> {
@@ -100,13 +93,22 @@ pub(super) async fn create_ledger(shared: &Shared, ledger: LedgerId) -> Result<L
 
 /// Keeps this node in the ledger of its cluster.
 pub(super) async fn run(shared: Arc<Shared>) {
+    tokio::join!(stay_admitted(&shared), rollback::witness(&shared));
+}
+
+async fn stay_admitted(shared: &Shared) {
     for tick in 0_u64.. {
         if tick % TICKS_PER_DIVERGENCE_CHECK == 0 {
-            split_brain::detect_divergence(&shared).await;
+            split_brain::detect_divergence(shared).await;
         }
         let joined = match shared.seat.get() {
-            Some(seat) => ensure_admitted(&shared, &seat).await,
-            None => join(&shared).await,
+            // After a panic, the tasks that are left must not go on by themselves.
+            Some(seat) if seat.has_failed() => {
+                seat.raft.shutdown().await.map_err(|error| StartError::Refused(error.to_string()))
+            }
+            Some(seat) if seat.is_rolled_back() => rollback::replace_seat(shared, &seat).await,
+            Some(seat) => ensure_admitted(shared, &seat).await,
+            None => join(shared).await,
         };
         if let Err(error) = joined {
             tracing::error!(%error, "cannot join the ledger");
@@ -242,25 +244,6 @@ async fn create_seat(shared: &Shared, ledger: LedgerId, role: Role) -> Result<Le
 
 /// Starts the Raft server of a seat that is on disk. The caller holds the seat's lock, unless no task runs yet.
 pub(super) async fn start_raft(shared: &Shared, id: StoredSeat) -> Result<(), StartError> {
-    let log_kept = shared.disk.log_kept();
-    let config = openraft::Config {
-        cluster_name: id.ledger.to_string(),
-        // `election` has the timers, and `raft_network` the RPC timeouts. These values only set openraft's tick and the leader lease.
-        heartbeat_interval: 1_000,
-        enable_heartbeat: false,
-        enable_elect: false,
-        election_timeout_min: LEADER_LEASE_MS - 1,
-        election_timeout_max: LEADER_LEASE_MS,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(log_kept),
-        max_in_snapshot_log_to_keep: log_kept,
-        purge_batch_size: (log_kept / 4).max(1),
-        replication_lag_threshold: log_kept,
-        ..openraft::Config::default()
-    };
-    let network = Network { peers: Arc::clone(&shared.peers), ledger: id.ledger, disk: shared.disk.clone() };
-    let state = StateMachine::new(shared.disk.clone(), Some(id), shared.progress.clone());
-    let log = LogStore::new(shared.disk.clone(), Arc::clone(&shared.log_writes), id.seat);
-    let raft = Raft::new(id.seat.number(), Arc::new(config), network, log, state).await;
-    shared.seat.set(Seat::new(id, raft.map_err(|error| StartError::Refused(error.to_string()))?));
+    shared.seat.set(Seat::start(shared, id).await?);
     Ok(())
 }

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use openraft::errors::{ClientWriteError, RaftError};
 use plimsoll_domain::id::{LedgerId, NodeId, Region, TenantId};
 use plimsoll_domain::ledger::{
     Applied, Command, CommandId, Decision, Digest, Draft, EventBody, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX,
@@ -26,7 +27,7 @@ use tokio::time::{Instant, sleep_until};
 use super::command_queue::{ENTRY_BYTES_MAX, EVENT_BYTES, QUEUE_MAX, Request, next_batch, reject};
 use super::seat::Seat;
 use super::shared::Shared;
-use super::translate::{Outcome, Proposal};
+use super::translate::{Outcome, Proposal, Types};
 
 /// An upper bound on the bytes that the log adds to an entry. They count towards the size limit of a record.
 const LOG_OVERHEAD_BYTES: usize = 1 << 10;
@@ -193,7 +194,7 @@ impl Decider<'_> {
         let digest = Digest::of(text.as_bytes());
         for (offset, bytes) in (0..).step_by(TEXT_PART_BYTES).zip(text.as_bytes().chunks(TEXT_PART_BYTES)) {
             let part = TextPart { tenant: request.command.tenant.clone(), text: digest, offset, bytes: bytes.to_vec() };
-            if self.commit(seat, encode_entry(&Entry::Text(part)), request.since).await.is_none() {
+            if self.commit(seat, encode_entry(&Entry::Text(part)), request.since).await.is_err() {
                 // No event refers to the text, so the command has had no effect.
                 return request.answer(Decided::NotTaken);
             }
@@ -223,10 +224,12 @@ impl Decider<'_> {
             tracing::error!(bytes = entry.len(), "an event is too large for the log of the ledger");
             return reject(writes.into_iter().map(|(request, _)| request).chain(requests_of(read_only)));
         }
-        let Some((entry_index, Outcome(outcomes))) = self.commit(seat, entry, writes[0].0.since).await else {
-            // The entry may have reached other nodes, and the next leader may commit it.
-            writes.into_iter().for_each(|(request, _)| request.answer(Decided::Unknown));
-            return reject(requests_of(read_only));
+        let (entry_index, Outcome(outcomes)) = match self.commit(seat, entry, writes[0].0.since).await {
+            Ok(committed) => committed,
+            Err(failure) => {
+                writes.into_iter().for_each(|(request, _)| request.answer(failure.clone()));
+                return reject(requests_of(read_only));
+            }
         };
         let mut stale = Vec::new();
         for ((request, by), applied) in writes.into_iter().zip(outcomes) {
@@ -238,16 +241,16 @@ impl Decider<'_> {
             }
         }
         // A commit directly after the state proves that the state was current, as a read index would.
-        if entry_index == index + 1 && stale.is_empty() {
+        if (entry_index == index + 1 && stale.is_empty()) || planted::has(Bug::RefusalUnconfirmed) {
             read_only.into_iter().for_each(|command| command.answer(entry_index));
         } else {
             self.requeue(stale.into_iter().chain(requests_of(read_only)));
         }
     }
 
-    /// Appends an entry, and returns its index once it is applied here; `None` if its fate is unknown. Meanwhile it rejects queued
+    /// Appends an entry, and returns its index once it is applied here, or else the answer for its commands. Meanwhile it rejects queued
     /// commands that have waited too long, so their callers learn for certain that they will not commit.
-    async fn commit(&mut self, seat: &Seat, entry: Vec<u8>, since: Instant) -> Option<(u64, Outcome)> {
+    async fn commit(&mut self, seat: &Seat, entry: Vec<u8>, since: Instant) -> Result<(u64, Outcome), Decided> {
         let timing = self.shared.timing();
         let writing = seat.raft.client_write(Proposal(entry.into()));
         tokio::pin!(writing);
@@ -255,12 +258,9 @@ impl Decider<'_> {
             let oldest = self.backlog.front().map(|request| request.since);
             tokio::select! {
                 biased;
-                written = &mut writing => {
-                    let written = written.inspect_err(|error| tracing::debug!(%error, "an entry of the ledger was not committed")).ok()?;
-                    return Some((written.log_id.index, written.data));
-                }
-                () = sleep_until(since + timing.commit) => return None,
-                next = self.queue.recv(), if self.backlog.len() < QUEUE_MAX => self.backlog.push_back(next?),
+                written = &mut writing => return written.map(|written| (written.log_id.index, written.data)).map_err(|error| uncommitted(&error)),
+                () = sleep_until(since + timing.commit) => return Err(Decided::Unknown),
+                next = self.queue.recv(), if self.backlog.len() < QUEUE_MAX => self.backlog.push_back(next.ok_or(Decided::Unknown)?),
                 () = self.shared.queue_timeout(oldest) => reject(self.backlog.pop_front()),
             }
         }
@@ -269,6 +269,17 @@ impl Decider<'_> {
     /// Puts requests back at the front of the backlog, in their order.
     fn requeue(&mut self, requests: impl DoubleEndedIterator<Item = Request>) {
         requests.rev().for_each(|request| self.backlog.push_front(request));
+    }
+}
+
+/// The answer for the commands of an entry that has not committed here.
+fn uncommitted(error: &RaftError<Types, ClientWriteError<Types>>) -> Decided {
+    tracing::debug!(%error, "an entry of the ledger was not committed");
+    match error {
+        // The entry was never appended.
+        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Decided::NotTaken,
+        // It may have reached other nodes. Even if it is discarded here, a later leader may commit it.
+        RaftError::APIError(_) | RaftError::Fatal(_) => Decided::Unknown,
     }
 }
 

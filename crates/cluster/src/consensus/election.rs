@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use plimsoll_domain::back_off::BackOff;
+use plimsoll_domain::planted::{self, Bug};
 use tokio::time::{Instant, sleep};
 
 use super::peer_status::{self, PeerStatus, log_rank};
@@ -15,19 +16,27 @@ use super::seat::Seat;
 use super::shared::Shared;
 use super::timing::Timing;
 
-/// The heartbeat interval of a leader without a quorum, in minimum election timeouts: twice the longest wait before a first pre-vote.
-/// These rare heartbeats find followers that have come back.
-const PROBE_INTERVAL: u32 = 4;
+/// The heartbeat interval of a leader without a quorum. These rare heartbeats find followers that have come back.
+///
+/// It is more than twice the longest wait of any follower before its first pre-vote. Each node picks its timing by itself, so a follower
+/// may wait as long as between regions, although this leader has only near members.
+const PROBE_INTERVAL: Duration =
+    Timing::ACROSS_REGIONS.election.saturating_mul(4).saturating_add(Duration::from_secs(1));
+
+/// How long after its start a sole voter waits for its learners to answer. They may know that its disk was rolled back.
+const LEARNER_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The limit of the back-off after failed elections, before jitter.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(shared: Arc<Shared>) {
     let (mut timer_started, mut last_heartbeat) = (Instant::now(), Instant::now());
-    let mut timeout = election_timeout(&shared, 0);
+    let mut jitter = shared.random.draw();
     let (mut logged_leader, mut attempts) = (None, 0);
+    let mut due_in = Duration::MAX;
     loop {
-        sleep(shared.timing().heartbeat / 2).await;
+        // An election begins exactly when it is due: on a common tick, two voters would often split the vote.
+        sleep(std::mem::replace(&mut due_in, Duration::MAX).min(shared.timing().heartbeat / 2)).await;
         let Some(seat) = shared.seat.get() else { continue };
         if let Some(leader) = seat.leader().filter(|leader| logged_leader != Some(*leader)) {
             tracing::info!(%leader, "the ledger has a leader");
@@ -36,9 +45,8 @@ pub(super) async fn run(shared: Arc<Shared>) {
         shared.contact.observe_role(&seat);
         if seat.is_leader() {
             (timer_started, attempts) = (Instant::now(), 0);
-            let Timing { heartbeat, election, .. } = shared.timing();
             // A leader steps down by falling almost silent, so that its followers elect another one.
-            let interval = if shared.should_step_down(&seat) { election * PROBE_INTERVAL } else { heartbeat };
+            let interval = if shared.should_step_down(&seat) { PROBE_INTERVAL } else { shared.timing().heartbeat };
             // A leader with a full disk or a wrong clock does not even probe: it must not regain followers.
             if last_heartbeat.elapsed() >= interval && shared.may_lead() {
                 drop(seat.raft.trigger().heartbeat().await);
@@ -46,7 +54,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             continue;
         }
-        if !seat.is_voter() {
+        if !seat.is_voter() || !seat.takes_part() {
             continue;
         }
         if shared.log_writes.voting_for().is_some() {
@@ -55,36 +63,49 @@ pub(super) async fn run(shared: Arc<Shared>) {
         }
         // `Some` only if a leader was heard after the timer started.
         let since_contact = shared.contact.silence().filter(|silence| *silence < timer_started.elapsed());
-        if since_contact.is_some() && attempts > 0 {
-            (attempts, timeout) = (0, election_timeout(&shared, 0));
+        if since_contact.is_some() {
+            attempts = 0;
         }
+        let timeout = election_timeout(shared.timing(), attempts, jitter);
         // A sole voter campaigns at once. It waits before a retry, because a slow disk may still be writing its vote.
         let skips_timeout = attempts == 0 && seat.voters().all().len() == 1;
-        let is_due = skips_timeout || since_contact.unwrap_or_else(|| timer_started.elapsed()) >= timeout;
-        if !is_due || !shared.may_lead() {
+        let waited = since_contact.unwrap_or_else(|| timer_started.elapsed());
+        if !skips_timeout && waited < timeout {
+            due_in = timeout.saturating_sub(waited);
+            continue;
+        }
+        if !shared.may_lead() {
             continue;
         }
         if wins_pre_vote(&shared, &seat).await {
             attempts += 1;
             tracing::info!("the ledger has no leader: this node starts an election");
-            drop(seat.raft.trigger().elect().await);
+            drop(seat.raft.trigger().elect(false).await);
         }
-        (timer_started, timeout) = (Instant::now(), election_timeout(&shared, attempts));
+        (timer_started, jitter) = (Instant::now(), shared.random.draw());
     }
 }
 
-/// Draws a randomized election timeout. It backs off exponentially after failed attempts: two candidates with slow disks would otherwise
-/// keep overtaking each other's term.
-fn election_timeout(shared: &Shared, attempts: u32) -> Duration {
-    let base = shared.timing().election;
-    let minimum = BackOff::new(base, base.max(BACKOFF_MAX)).after(attempts.clamp(1, 4));
-    let jitter_ms = shared.random.draw() % u64::try_from(minimum.as_millis()).unwrap_or(u64::MAX).max(1);
-    minimum + Duration::from_millis(jitter_ms)
+/// The randomized election timeout, which follows the current timing. It backs off exponentially after failed attempts: two candidates
+/// with slow disks would otherwise keep overtaking each other's term.
+fn election_timeout(timing: Timing, attempts: u32, jitter: u64) -> Duration {
+    let minimum = BackOff::new(timing.election, timing.election.max(BACKOFF_MAX)).after(attempts.clamp(1, 4));
+    let per_mille = u32::try_from(jitter % 1_000).unwrap_or_default();
+    minimum + minimum * per_mille / 1_000
 }
 
 /// Whether a quorum hears no leader and has no log that is more up to date. Otherwise this candidate would only delay a better one.
 async fn wins_pre_vote(shared: &Shared, seat: &Seat) -> bool {
-    let statuses = peer_status::poll(shared, seat.other_voters(), shared.timing().election / 2).await;
+    let mut asked = seat.other_voters();
+    let is_sole_voter = asked.is_empty();
+    if is_sole_voter {
+        asked.extend(shared.other_members().into_iter().filter(|node| shared.peers.runs_ledger(*node)));
+    }
+    let statuses = peer_status::poll(shared, asked.iter().copied(), shared.timing().election / 2).await;
+    let has_silent_learner = is_sole_voter && seat.seats().len() > 1 && statuses.len() < asked.len();
+    if has_silent_learner && seat.started.elapsed() < LEARNER_PATIENCE {
+        return false;
+    }
     let statuses = || statuses.iter().filter(|peer| peer.is_in(seat.id.ledger));
     if statuses().any(|peer| peer.leader == Some(peer.node)) {
         shared.contact.record_poll();
@@ -94,6 +115,33 @@ async fn wins_pre_vote(shared: &Shared, seat: &Seat) -> bool {
         }
     }
     let Ok(log) = shared.ledger().log_ends() else { return false };
-    let grants = |peer: &&PeerStatus| peer.leader.is_none() && log_rank(peer.last) <= log_rank(log.last);
+    let is_ahead = |peer: &PeerStatus| log_rank(peer.last) > log_rank(log.last);
+    // A candidate without a committed entry can win only if a disk was rolled back, and the entry would be lost.
+    let has_more_committed = |peer: &PeerStatus| is_ahead(peer) && Some(peer.applied) > log.last.map(|last| last.index);
+    if statuses().any(has_more_committed) && !planted::has(Bug::RollbackUnnoticed) {
+        if is_sole_voter {
+            // Nothing commits without it, so the disk was its own.
+            seat.mark_rolled_back();
+        }
+        return false;
+    }
+    let grants = |peer: &&PeerStatus| peer.leader.is_none() && !is_ahead(peer);
     seat.has_quorum_with(&statuses().filter(grants).map(|peer| peer.node).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_that_steps_down_stays_silent_for_longer_than_any_follower_waits() {
+        let longest = election_timeout(Timing::ACROSS_REGIONS, 0, 999);
+        assert!(PROBE_INTERVAL > longest * 2);
+    }
+
+    #[test]
+    fn a_drawn_timeout_shrinks_when_the_members_turn_out_to_be_near() {
+        assert_eq!(election_timeout(Timing::ACROSS_REGIONS, 0, 500), Duration::from_secs(3));
+        assert_eq!(election_timeout(Timing::WITHIN_REGION, 0, 500), Duration::from_millis(750));
+    }
 }

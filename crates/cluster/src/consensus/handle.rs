@@ -1,7 +1,7 @@
 //! [`Consensus`], a node's handle to the ledger, and the start and shutdown of its Raft server.
 
 use std::fmt;
-use std::sync::atomic::AtomicU8;
+use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use super::peers::Peers;
 use super::shared::{CurrentSeat, Divergence, Formation, Freshness, LeaderContact, ReportedSeats, Shared};
 use super::state_machine::Progress;
 use super::status::{LedgerState, LedgerStatus};
-use super::{bootstrap, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
+use super::{bootstrap, hand_over, quorum_recovery, read_index, rejoining, rpc_handlers, submitting};
 use crate::clock::NodeClock;
 use crate::mutex::lock;
 
@@ -82,6 +82,7 @@ impl Consensus {
             leases: Leases::default(),
             verifying: Arc::default(),
             failed_tasks: AtomicU8::new(0),
+            declines_lead: AtomicBool::new(false),
         });
         if let Some(seat) = seat {
             bootstrap::start_raft(&shared, seat).await?;
@@ -89,6 +90,11 @@ impl Consensus {
             bootstrap::create_ledger(&shared, LedgerId::new(shared.random.draw())).await?;
         }
         Ok(Self { shared })
+    }
+
+    /// Prepares for a stop: a leader hands over its lead. The tasks must still run, and this node still takes requests afterwards.
+    pub async fn hand_over(&self) {
+        hand_over::run(&self.shared).await;
     }
 
     /// Stops the Raft server, once the owner has dropped the tasks. Pending commands get no decision.
@@ -180,7 +186,7 @@ impl Consensus {
 
     /// Waits until this node is neither leader nor voter. It is replaced once [`Peers::members`] no longer lists it.
     pub async fn wait_until_replaced(&self) {
-        while self.shared.seat.get().is_some_and(|seat| seat.is_leader() || seat.is_voter()) {
+        while self.shared.seat.get().is_some_and(|seat| seat.is_needed()) {
             sleep(self.shared.timing().heartbeat).await;
         }
     }
@@ -211,14 +217,21 @@ impl Consensus {
         if self.shared.divergence.has_diverged() {
             return Err(LedgerState::Diverged);
         }
-        if seat.is_admitted() { Ok(()) } else { Err(LedgerState::Forming) }
+        if seat.is_admitted() && !seat.is_rolled_back() { Ok(()) } else { Err(LedgerState::Forming) }
     }
 
     /// Whether this node may have served newer data before its restart than it has now. A power cut rolls the state back to the last sync.
     /// The log still has those entries, but may also have uncommitted ones. Until this node knows which are committed, readers have to
-    /// wait for [`Consensus::catch_up_with_latest`].
+    /// wait for [`Consensus::catch_up_with_latest`]. So they do after [`Consensus::note_write_elsewhere`].
     pub fn reads_may_go_back(&self) -> bool {
-        self.shared.progress.borrow().index < self.shared.served_before_start && self.shared.freshness.as_of().is_none()
+        let Shared { progress, served_before_start, freshness, .. } = &*self.shared;
+        let has_lost_state = progress.borrow().index < *served_before_start && freshness.as_of().is_none();
+        has_lost_state || freshness.is_overdue()
+    }
+
+    /// Notes that this node acknowledges a write which another member has executed for it. Reads have to catch up first from now on.
+    pub fn note_write_elsewhere(&self) {
+        self.shared.freshness.require_now();
     }
 
     /// An upper bound on the age of the acknowledged writes that this replica lacks. `None` until the first read index after the start.

@@ -40,8 +40,7 @@ async fn watch_entries(shared: &Shared) {
             tracing::warn!("no entry of the ledger has committed for {} s: the leader steps down", STALL_MAX.as_secs());
         }
         let is_slow = |seat: &Arc<Seat>| {
-            let silence = seat.metrics().millis_since_quorum_ack.map(Duration::from_millis);
-            (is_in_flight && unchanged.is_some()) || silence > Some(shared.timing().election)
+            (is_in_flight && unchanged.is_some()) || seat.quorum_silence() > Some(shared.timing().election)
         };
         if let Some(seat) = seat.filter(is_slow).filter(|_| !is_stalled && !planted::has(Bug::SlowVoterLost)) {
             poll_voters(shared, &seat).await;

@@ -1,18 +1,19 @@
 //! openraft's storage for the log and the vote.
 
 use std::fmt::Debug;
+use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{LogId, LogState, RaftLogReader, StorageError, StorageIOError, Vote};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{LogState, RaftLogReader};
 use plimsoll_domain::id::SeatId;
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::{LedgerDisk, LedgerError, LedgerWriter};
+use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_wire::record::ledger::{Ballot, LogEntry, LogPlace};
 
 use super::log_writes::LogWrites;
-use super::translate::{Entry, Types, ballot_of, entry, failed, log_entry_of, log_id, place_of, vote};
+use super::translate::{Entry, LogId, Types, Vote, ballot_of, entry, log_entry_of, log_id, place_of, vote};
 
 /// The approximate size limit of an `AppendEntries`, which has to arrive within the RPC timeout. At least one entry is sent.
 const SENT_BYTES_MAX: usize = 128 << 10;
@@ -22,17 +23,21 @@ pub(super) struct LogStore {
     disk: LedgerDisk,
     writes: Arc<LogWrites>,
     seat: SeatId,
-    /// The term that this seat has won since its start, unless it has voted since.
-    leader_term: Option<u64>,
 }
 
 impl LogStore {
     pub(super) const fn new(disk: LedgerDisk, writes: Arc<LogWrites>, seat: SeatId) -> Self {
-        Self { disk, writes, seat, leader_term: None }
+        Self { disk, writes, seat }
     }
 
-    fn read(&self, from: u64, before: u64, bytes_max: usize) -> Result<Vec<Entry>, LedgerError> {
-        Ok(self.disk.ledger().log_entries(from, before, bytes_max)?.into_iter().map(entry).collect())
+    /// The simulation reads this line to check that a seat's vote never goes back, also across a restart.
+    pub(super) fn log_vote(&self, Ballot { term, candidate, is_elected }: Ballot) {
+        tracing::debug!(seat = %self.seat, term, candidate = candidate.number(), is_elected, "the vote of this node in the ledger");
+    }
+
+    fn read(&self, from: u64, before: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
+        let entries = self.disk.ledger().log_entries(from, before, bytes_max).map_err(io::Error::other)?;
+        Ok(entries.into_iter().map(entry).collect())
     }
 }
 
@@ -40,7 +45,7 @@ impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<Range: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: Range,
-    ) -> Result<Vec<Entry>, StorageError<u64>> {
+    ) -> io::Result<Vec<Entry>> {
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
             Bound::Excluded(before) => before + 1,
@@ -51,19 +56,23 @@ impl RaftLogReader<Types> for LogStore {
             Bound::Excluded(before) => *before,
             Bound::Unbounded => u64::MAX,
         };
-        self.read(from, before, usize::MAX).map_err(failed(StorageIOError::read_logs))
+        self.read(from, before, usize::MAX)
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError<u64>> {
-        self.read(start, end, SENT_BYTES_MAX).map_err(failed(StorageIOError::read_logs))
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.read(start, end, SENT_BYTES_MAX)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(self.disk.ledger().ballot().map_err(io::Error::other)?.map(vote))
     }
 }
 
 impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError<u64>> {
-        let ends = self.disk.ledger().log_ends().map_err(failed(StorageIOError::read_logs))?;
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        let ends = self.disk.ledger().log_ends().map_err(io::Error::other)?;
         Ok(LogState { last_purged_log_id: ends.purged.map(log_id), last_log_id: ends.last.map(log_id) })
     }
 
@@ -71,59 +80,52 @@ impl RaftLogStorage<Types> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), StorageError<u64>> {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let ballot = ballot_of(vote);
         let vote = move |writer: &mut LedgerWriter| writer.vote(&ballot);
         let saved = match planted::has(Bug::VoteUnsynced) {
             true => self.disk.write(vote).await,
             false => self.writes.vote(ballot.candidate, self.disk.write_durably(vote)).await,
         };
-        saved.map_err(failed(StorageIOError::write_vote))?;
-        let Ballot { term, candidate, is_elected } = ballot;
-        self.leader_term = (is_elected && candidate == self.seat).then_some(term);
-        // The simulation reads this line to check that a seat's vote never goes back.
-        tracing::debug!(seat = %self.seat, term, candidate = candidate.number(), is_elected, "voted in an election of the ledger");
+        saved.map_err(io::Error::other)?;
+        self.log_vote(ballot);
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, StorageError<u64>> {
-        let ballot = self.disk.ledger().ballot().map_err(failed(StorageIOError::read_vote))?;
-        // A restarted leader has to win a new election. openraft would resume its term at once, and serve a read index as old as the start
-        // of that term.
-        let led = |ballot: &Ballot| ballot.candidate == self.seat;
-        Ok(ballot.map(|ballot| vote(Ballot { is_elected: ballot.is_elected && !led(&ballot), ..ballot })))
-    }
-
-    async fn append<Entries>(&mut self, entries: Entries, synced: LogFlushed<Types>) -> Result<(), StorageError<u64>>
+    /// Returns once the entries can be read, and reports their sync later. So a leader replicates them while its own disk is at work.
+    async fn append<Entries>(&mut self, entries: Entries, flushed: IOFlushed<Types>) -> io::Result<()>
     where
         Entries: IntoIterator<Item = Entry> + Send,
         Entries::IntoIter: Send,
     {
         let entries: Vec<LogEntry> = entries.into_iter().map(|entry| log_entry_of(&entry)).collect();
-        let Some(LogPlace { term, leader, index }) = entries.first().map(|first| first.place) else {
-            synced.log_io_completed(Ok(()));
+        let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
+            flushed.io_completed(Ok(()));
             return Ok(());
         };
-        // A leader replicates its entries while its own disk syncs them (Ongaro's thesis, section 10.2.1). Until the sync ends, it neither
-        // applies them nor announces their commit.
-        let is_own = leader == self.seat && self.leader_term == Some(term);
+        let (first, last): (LogPlace, LogPlace) = (first.place, last.place);
         let append = move |writer: &mut LedgerWriter| writer.append(&entries);
         let written = match planted::has(Bug::LogUnsynced) {
             true => self.disk.write(append).await,
-            false if is_own => self.disk.write_ahead(index, append).await,
-            false => self.writes.sync(self.disk.write_durably(append)).await,
+            false => self.disk.write_ahead(first.index, append).await,
         };
-        written.map_err(failed(StorageIOError::write_logs))?;
-        synced.log_io_completed(Ok(()));
+        written.map_err(io::Error::other)?;
+        let skips_sync = planted::has(Bug::DecidedUnsynced) && first.leader == self.seat;
+        let Self { disk, writes, .. } = self.clone();
+        tokio::spawn(async move {
+            let synced = if skips_sync { Ok(()) } else { writes.sync(disk.synced(last.index)).await };
+            flushed.io_completed(synced.map_err(io::Error::other));
+        });
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<u64>) -> Result<(), StorageError<u64>> {
-        self.disk.write(move |writer| writer.truncate(from.index)).await.map_err(failed(StorageIOError::write_logs))
+    async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {
+        let from = last_kept.map_or(0, |kept| kept.index + 1);
+        self.disk.write(move |writer| writer.truncate(from)).await.map_err(io::Error::other)
     }
 
-    async fn purge(&mut self, up_to: LogId<u64>) -> Result<(), StorageError<u64>> {
+    async fn purge(&mut self, up_to: LogId) -> io::Result<()> {
         let place = place_of(&up_to);
-        self.disk.write(move |writer| writer.purge(place)).await.map_err(failed(StorageIOError::write_logs))
+        self.disk.write(move |writer| writer.purge(place)).await.map_err(io::Error::other)
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::mutex::lock;
 
-/// Changed by `log_store`, which writes one thing at a time.
+/// Changed by `log_store`, which writes one vote at a time.
 #[derive(Debug, Default)]
 pub(super) struct LogWrites {
     voting_for: Mutex<Option<SeatId>>,

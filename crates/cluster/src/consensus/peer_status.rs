@@ -1,14 +1,18 @@
 //! Polls the other members for their view of the ledger.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::ledger::FOLD_VERSION;
+use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::{Answer, Question};
 use plimsoll_wire::record::ledger::{FormerLedger, LogPlace, StoredSeat};
 use tokio::time::timeout;
 
+use super::peers::Peers;
+use super::rollback;
 use super::shared::Shared;
 use super::timing::RPC_TIMEOUT;
 
@@ -23,9 +27,11 @@ pub(super) struct PeerStatus {
     pub(super) former: Vec<FormerLedger>,
     /// The last entry of its log.
     pub(super) last: Option<LogPlace>,
+    /// Its applied index.
+    pub(super) applied: u64,
     pub(super) events: u64,
-    /// Its applied index and the digest of its state there. `None` if it folds events by another version of the rules.
-    pub(super) state: Option<(u64, u128)>,
+    /// The digest of its state at that index. `None` if it folds events by another version of the rules.
+    pub(super) digest: Option<u128>,
 }
 
 impl PeerStatus {
@@ -39,15 +45,56 @@ pub(super) fn log_rank(last: Option<LogPlace>) -> Option<(u64, SeatId, u64)> {
     last.map(|last| (last.term, last.leader, last.index))
 }
 
-/// Returns the status of each node that answers in time.
+pub(super) async fn ask(peers: &dyn Peers, node: NodeId) -> Option<PeerStatus> {
+    let answer = peers.ask(node, Question::Standing).await.ok()?;
+    let Answer::Standing { seat, leader, former, last, applied, events, digest, fold_version } = answer else {
+        return None;
+    };
+    let digest = (fold_version == FOLD_VERSION).then_some(digest);
+    Some(PeerStatus { node, seat, leader, former, last, applied, events, digest })
+}
+
+/// Returns the status of each node that answers in time. A node that was rolled back is told so, and left out.
 pub(super) async fn poll(shared: &Shared, nodes: impl IntoIterator<Item = NodeId>, limit: Duration) -> Vec<PeerStatus> {
-    let ask = |node| async move {
-        let answer = timeout(limit, shared.peers.ask(node, Question::Standing)).await.ok()?.ok()?;
-        let Answer::Standing { seat, leader, former, last, applied, events, digest, fold_version } = answer else {
-            return None;
-        };
-        let state = (fold_version == FOLD_VERSION).then_some((applied, digest));
-        Some(PeerStatus { node, seat, leader, former, last, events, state })
+    // Read before asking: what is witnessed meanwhile may be newer than an answer.
+    let seats = shared.seat.get().map(|seat| seat.seats()).unwrap_or_default();
+    let witnessed: BTreeMap<SeatId, u64> =
+        seats.into_keys().map(|seat| (seat, rollback::witnessed(shared, seat))).collect();
+    let ask = async |node| {
+        let peer = ask(shared.peers.as_ref(), node).await?;
+        let reached = peer.applied.max(peer.last.map_or(0, |last| last.index));
+        match peer.seat {
+            Some(seat) if witnessed.get(&seat.seat).is_some_and(|witnessed| reached < *witnessed) => {
+                if !rollback::has_other_history(shared, peer.last) {
+                    rollback::tell(shared.peers.as_ref(), node, seat).await;
+                }
+                None
+            }
+            _ => Some(peer),
+        }
+    };
+    let answers = join_all(nodes.into_iter().map(|node| timeout(limit, ask(node)))).await;
+    answers.into_iter().flatten().flatten().collect()
+}
+
+/// Returns the nodes that answer in time, and are fit to lead the ledger. Older nodes cannot say that, so any seat in it counts.
+pub(super) async fn fit_to_lead(
+    shared: &Shared,
+    ledger: LedgerId,
+    nodes: impl IntoIterator<Item = NodeId>,
+    limit: Duration,
+) -> BTreeSet<NodeId> {
+    if shared.peers.common_version() < HANDS_OVER {
+        return poll(shared, nodes, limit)
+            .await
+            .iter()
+            .filter(|peer| peer.is_in(ledger))
+            .map(|peer| peer.node)
+            .collect();
+    }
+    let ask = async |node| {
+        let answer = timeout(limit, shared.peers.ask(node, Question::MayLead(ledger))).await;
+        matches!(answer, Ok(Ok(Answer::Yes))).then_some(node)
     };
     join_all(nodes.into_iter().map(ask)).await.into_iter().flatten().collect()
 }

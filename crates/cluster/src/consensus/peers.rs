@@ -17,6 +17,11 @@ pub trait Peers: Send + Sync + 'static {
     /// All nodes that may have a seat, this one included.
     fn members(&self) -> Vec<(NodeId, Region)>;
 
+    /// Whether a member may have a seat. It has none while it runs with `--only projections`.
+    fn runs_ledger(&self, _: NodeId) -> bool {
+        true
+    }
+
     /// The newest protocol version that all members with ledger support speak.
     fn common_version(&self) -> u16 {
         NEWEST

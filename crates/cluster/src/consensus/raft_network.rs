@@ -1,38 +1,50 @@
-//! openraft's network client: sends `AppendEntries`, `RequestVote` and `InstallSnapshot`. `rpc_handlers` is the server side.
+//! openraft's network client: sends `AppendEntries`, `RequestVote`, `InstallSnapshot` and `TimeoutNow`. `raft_handlers` is the server side.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::error::{Fatal, RPCError, RaftError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
-use openraft::{AnyError, Snapshot, Vote};
+use openraft::AnyError;
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
+};
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_store::ledger::{LedgerDisk, LedgerError};
+use plimsoll_store::ledger::LedgerDisk;
+use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::{Answer, Question, Reached};
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::timeout;
 
 use super::peers::{Peers, Unanswered};
+use super::rollback::{self, Acknowledged};
 use super::timing::WRITE_TIMEOUT;
-use super::translate::{Types, ballot_of, log_entry_of, log_id, place_of, seats_of, vote};
+use super::translate::{Snapshot, Types, Vote, ballot_of, log_entry_of, log_id, place_of, seats_of, vote};
 
 /// The time limit of one attempt at a snapshot transfer. The next attempt resumes it.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(60);
 
+#[derive(Clone)]
 pub(super) struct Network {
-    pub(super) peers: Arc<dyn Peers>,
-    pub(super) ledger: LedgerId,
-    pub(super) disk: LedgerDisk,
+    peers: Arc<dyn Peers>,
+    ledger: LedgerId,
+    disk: LedgerDisk,
+    acknowledged: Arc<Acknowledged>,
 }
 
-/// Sends RPCs to one seat.
+/// Sends RPCs to one seat. openraft has several clients for each.
 pub(super) struct Client {
-    peers: Arc<dyn Peers>,
+    network: Network,
     node: NodeId,
     to: StoredSeat,
-    disk: LedgerDisk,
+}
+
+impl Network {
+    pub(super) fn new(peers: Arc<dyn Peers>, ledger: LedgerId, disk: LedgerDisk) -> Self {
+        Self { peers, ledger, disk, acknowledged: Arc::default() }
+    }
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -40,73 +52,77 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, seat: u64, node: &u64) -> Client {
         let to = StoredSeat { ledger: self.ledger, seat: SeatId::new(seat) };
-        Client { peers: Arc::clone(&self.peers), node: NodeId::new(*node), to, disk: self.disk.clone() }
+        Client { network: self.clone(), node: NodeId::new(*node), to }
     }
 }
 
-type RpcError = RPCError<u64, u64, RaftError<u64>>;
-
 /// openraft backs off only after `Unreachable`. It retries other errors at once, which would spin on a peer that fails fast.
-fn unanswered(error: Unanswered) -> Unreachable {
+fn unanswered(error: Unanswered) -> Unreachable<Types> {
     Unreachable::new(&error)
 }
 
 /// The peer has refused the RPC, usually because it no longer has the seat, or has sent the wrong kind of answer.
-fn unexpected() -> Unreachable {
+fn unexpected() -> Unreachable<Types> {
     Unreachable::new(&AnyError::error("the node has another seat, or none"))
 }
 
 impl Client {
-    /// Whether the request's vote is still this seat's, and its entries follow `prev_log_id` without a gap. A replication task can outlive
-    /// its term. By then the log may be compacted or hold the next leader's entries, and a follower in the old term would accept them.
-    fn is_from_current_term(&self, request: &AppendEntriesRequest<Types>) -> Result<bool, LedgerError> {
-        let leader = ballot_of(&request.vote);
-        let voted = self.disk.ledger().ballot()?;
-        let is_current = voted.is_some_and(|now| (now.term, now.candidate) == (leader.term, leader.candidate));
-        let next = request.prev_log_id.map_or(0, |previous| previous.index + 1);
-        Ok(is_current && request.entries.iter().zip(next..).all(|(entry, index)| entry.log_id.index == index))
-    }
-
-    async fn ask(&self, question: Question) -> Result<Answer, RpcError> {
-        let asking = timeout(WRITE_TIMEOUT, self.peers.ask(self.node, question));
+    async fn ask(&self, question: Question) -> Result<Answer, RPCError<Types>> {
+        let asking = timeout(WRITE_TIMEOUT, self.network.peers.ask(self.node, question));
         asking.await.unwrap_or(Err(Unanswered::Unknown)).map_err(|error| unanswered(error).into())
     }
 }
 
-impl RaftNetwork<Types> for Client {
+impl RaftNetworkV2<Types> for Client {
+    type SnapshotData = ();
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, RpcError> {
-        // The entries were read before this check, and they can be overwritten only after the vote has changed.
-        if !self.is_from_current_term(&request).map_err(|error| Unreachable::new(&error))? {
-            return Err(unanswered(Unanswered::NotHeard).into());
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let Network { peers, disk, acknowledged, .. } = &self.network;
+        if let Some(committed) = request.leader_commit.filter(|_| !planted::has(Bug::DecidedUnsynced)) {
+            // The followers can commit without the leader's disk, but every answer waits for it. So a leader whose disk is far behind
+            // theirs falls silent here, and they elect a faster one.
+            let synced = timeout(WRITE_TIMEOUT, disk.synced(committed.index));
+            synced.await.ok().and_then(Result::ok).ok_or_else(|| unanswered(Unanswered::NotHeard))?;
         }
+        let (ballot, previous) = (ballot_of(&request.vote), request.prev_log_id);
+        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
+        let acknowledged_before = acknowledged.by(self.to.seat, ballot);
         let question = Question::Append {
             to: self.to,
-            ballot: ballot_of(&request.vote),
-            previous: request.prev_log_id.as_ref().map(place_of),
+            ballot,
+            previous: previous.as_ref().map(place_of),
             entries: request.entries.iter().map(log_entry_of).collect(),
             committed: request.leader_commit.as_ref().map(place_of),
         };
-        if let Some(committed) = &request.leader_commit
-            && !planted::has(Bug::DecidedUnsynced)
-        {
-            // The commit index counts the leader's own disk, which may still be syncing: see `LogStore::append`.
-            let synced = timeout(WRITE_TIMEOUT, self.disk.synced(committed.index));
-            synced.await.ok().and_then(Result::ok).ok_or_else(|| unanswered(Unanswered::NotHeard))?;
+        let stored = match (self.ask(question).await?, previous) {
+            (Answer::Appended(None), _) => last,
+            (Answer::Appended(Some(up_to)), _) => up_to.map(log_id),
+            (Answer::Outvoted(ballot), _) => return Ok(Err(AppendError::HigherVote(vote(ballot)))),
+            // openraft must not see this conflict: it would panic.
+            (Answer::Conflict, Some(previous))
+                if Some(previous.index) <= acknowledged_before && !planted::has(Bug::RollbackUnnoticed) =>
+            {
+                rollback::tell(peers.as_ref(), self.node, self.to).await;
+                return Err(unanswered(Unanswered::Unknown).into());
+            }
+            (Answer::Conflict, Some(log_id)) => return Ok(Err(AppendError::Conflict { log_id, hint: None })),
+            _ => return Err(unexpected().into()),
+        };
+        if let Some(stored) = stored {
+            acknowledged.record(self.to.seat, ballot, stored.index);
         }
-        match self.ask(question).await? {
-            Answer::Appended(None) => Ok(AppendEntriesResponse::Success),
-            Answer::Appended(Some(up_to)) => Ok(AppendEntriesResponse::PartialSuccess(up_to.map(log_id))),
-            Answer::Conflict => Ok(AppendEntriesResponse::Conflict),
-            Answer::Outvoted(ballot) => Ok(AppendEntriesResponse::HigherVote(vote(ballot))),
-            _ => Err(unexpected().into()),
-        }
+        Ok(Ok(stored))
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Result<VoteResponse<u64>, RpcError> {
+    async fn vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let question = Question::Vote {
             to: self.to,
             ballot: ballot_of(&request.vote),
@@ -123,94 +139,57 @@ impl RaftNetwork<Types> for Client {
     /// Sends the snapshot's metadata. The follower answers once it has pulled the events.
     async fn full_snapshot(
         &mut self,
-        leader_vote: Vote<u64>,
-        snapshot: Snapshot<Types>,
+        leader_vote: Vote,
+        snapshot: Snapshot,
         closed: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
-    ) -> Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>> {
-        let meta = &snapshot.meta;
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let Network { peers, disk, acknowledged, .. } = &self.network;
+        let (meta, ballot) = (&snapshot.meta, ballot_of(&leader_vote));
         let Some(place) = meta.last_log_id.as_ref().map(place_of) else { return Err(unexpected().into()) };
-        let stream_heads = self.disk.ledger().stream_heads().map_err(|error| Unreachable::new(&error))?;
+        let stream_heads = disk.ledger().stream_heads().map_err(|error| Unreachable::new(&error))?;
         let reached = Reached {
             place,
             seats: seats_of(meta.last_membership.membership()),
             seats_by: meta.last_membership.log_id().as_ref().map(place_of),
             tenants: stream_heads.into_iter().map(|(tenant, stream_head)| (tenant, stream_head.last)).collect(),
         };
-        let question = Question::CatchUp { to: self.to, ballot: ballot_of(&leader_vote), reached };
+        let question = Question::CatchUp { to: self.to, ballot, reached };
         let answer = tokio::select! {
             biased;
             closed = closed => return Err(closed.into()),
-            answer = timeout(SNAPSHOT_TIMEOUT, self.peers.ask(self.node, question)) => answer,
+            answer = timeout(SNAPSHOT_TIMEOUT, peers.ask(self.node, question)) => answer,
         };
         match answer.unwrap_or(Err(Unanswered::Unknown)) {
-            Ok(Answer::Outvoted(ballot)) => Ok(SnapshotResponse::new(vote(ballot))),
+            Ok(Answer::Outvoted(follows)) => {
+                if follows == ballot {
+                    acknowledged.record(self.to.seat, ballot, place.index);
+                }
+                Ok(SnapshotResponse::new(vote(follows)))
+            }
             Ok(_) => Err(unexpected().into()),
             Err(error) => Err(unanswered(error).into()),
         }
     }
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(self.peers.timing().heartbeat * 2))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId};
-    use plimsoll_domain::id::Region;
-    use plimsoll_store::engine::memory::Memory;
-    use plimsoll_store::ledger::LedgerWriter;
-    use plimsoll_wire::record::ledger::Ballot;
-
-    use super::*;
-    use crate::consensus::peers::Asking;
-
-    /// Counts the requests, and accepts all of them.
-    #[derive(Default)]
-    struct AcceptingPeers(Mutex<usize>);
-
-    impl Peers for AcceptingPeers {
-        fn members(&self) -> Vec<(NodeId, Region)> {
-            Vec::new()
+    /// openraft sends this to all voters, so that they drop its lease. Only the successor needs it here.
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<Types>,
+        _: RPCOption,
+    ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
+        let is_successor = *request.to_node_id() == self.to.seat.number();
+        if !is_successor || self.network.peers.common_version() < HANDS_OVER {
+            return Ok(Ok(()));
         }
-
-        fn ask(&self, _: NodeId, _: Question) -> Asking<'_> {
-            *self.0.lock().unwrap() += 1;
-            Box::pin(std::future::ready(Ok(Answer::Appended(None))))
+        let (ballot, last) = (ballot_of(request.from_leader()), request.last_log_id().map(place_of));
+        match self.ask(Question::HandOver { to: self.to, ballot, last }).await? {
+            Answer::Yes => Ok(Ok(())),
+            _ => Err(unexpected().into()),
         }
     }
 
-    #[tokio::test]
-    async fn entries_are_sent_only_under_the_current_vote_and_without_gaps() {
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
-        let working = tokio::spawn(work.run_as_task(|| std::future::ready(())));
-        let peers = Arc::new(AcceptingPeers::default());
-        let network =
-            Network { peers: Arc::clone(&peers) as Arc<dyn Peers>, ledger: LedgerId::new(1), disk: disk.clone() };
-        let mut seat = { network }.new_client(2, &2).await;
-        let vote_for = |term, candidate| {
-            let ballot = Ballot { term, candidate: SeatId::new(candidate), is_elected: true };
-            disk.write_durably(move |writer: &mut LedgerWriter| writer.vote(&ballot))
-        };
-        let place = |index| LogId::new(CommittedLeaderId::new(5, 1), index);
-        let entry = |index| Entry { log_id: place(index), payload: EntryPayload::Blank };
-        let request = |indices: &[u64]| AppendEntriesRequest {
-            vote: Vote::new_committed(5, 1),
-            prev_log_id: Some(place(7)),
-            entries: indices.iter().copied().map(entry).collect(),
-            leader_commit: None,
-        };
-        let option = || RPCOption::new(Duration::from_secs(1));
-        vote_for(5, 1).await.unwrap();
-        assert!(seat.append_entries(request(&[8, 9]), option()).await.is_ok());
-        assert!(seat.append_entries(request(&[14, 15]), option()).await.is_err());
-        assert!(seat.append_entries(request(&[8, 10]), option()).await.is_err());
-        vote_for(6, 3).await.unwrap();
-        assert!(seat.append_entries(request(&[8, 9]), option()).await.is_err());
-        assert_eq!(*peers.0.lock().unwrap(), 1);
-        working.abort();
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(self.network.peers.timing().heartbeat * 2)))
     }
 }

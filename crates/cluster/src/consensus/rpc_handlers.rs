@@ -1,22 +1,21 @@
-//! Handles the ledger RPCs of other nodes. `raft_network` is the client side of Raft's own RPCs.
+//! Handles the ledger RPCs of other nodes. `raft_handlers` has Raft's own.
 
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
 use plimsoll_domain::id::{NodeId, TenantId};
 use plimsoll_domain::ledger::{Command, FOLD_VERSION, Sequence};
 use plimsoll_store::ledger::{Ledger, LedgerError};
 use plimsoll_wire::peer::EXTENDS_LEDGER;
 use plimsoll_wire::peer::ledger::{Answer, Decided, Question};
-use plimsoll_wire::record::ledger::StoredApplied;
+use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::Instant;
 
 use super::error::AnswerError;
+use super::raft_handlers::{self, Append};
 use super::seat::Seat;
 use super::shared::Shared;
-use super::translate::{Types, ballot_of, entry, log_id, place_of, vote};
-use super::{bootstrap, read_index, snapshot_transfer, voters};
+use super::{bootstrap, read_index, voters};
 
 /// The limits of a page, in events and in approximate bytes. Even with a long text added, it is far smaller than a frame.
 const PAGE_MAX: (usize, usize) = (1_000, 256 << 10);
@@ -24,33 +23,37 @@ const PAGE_MAX: (usize, usize) = (1_000, 256 << 10);
 /// The most digests of long texts in one answer.
 const TEXTS_MAX: usize = 1_000;
 
-/// The RPC permits that an `AppendEntries` with entries takes. A heartbeat takes one.
-const PERMITS_FOR_ENTRIES: u32 = 128;
-
 pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -> Result<Answer, AnswerError> {
     let (seat, replica) = (shared.seat.get(), shared.ledger());
     Ok(match (question, seat.as_ref()) {
         // The leader would take a status without a seat for a lost disk, and remove this voter.
         (Question::Standing, None) if shared.seat.is_closed() => Answer::No,
-        (Question::Standing, _) => status(shared, seat.as_deref()),
+        // The seat must not count towards a quorum, in a pre-vote or otherwise.
+        (Question::Standing, Some(seat)) if !seat.takes_part() => Answer::No,
+        (Question::Standing, _) => status(shared, seat.as_deref())?,
         (Question::Accept(ledger), _) if bootstrap::try_promise(shared, ledger) => Answer::Yes,
         (Question::Join { ledger, seat: joining }, Some(seat)) if ledger == seat.id.ledger => {
             voters::admit(shared, seat, asker, joining).await
         }
-        (Question::Vote { to, ballot, last }, Some(seat)) if to == seat.id => {
-            request_vote(shared, seat, VoteRequest { vote: vote(ballot), last_log_id: last.map(log_id) }).await?
+        (Question::Vote { to, ballot, last }, Some(seat)) if is_for(to, seat) => {
+            raft_handlers::request_vote(shared, seat, ballot, last).await?
         }
-        (Question::Append { to, ballot, previous, entries, committed }, Some(seat)) if to == seat.id => {
-            let request = AppendEntriesRequest {
-                vote: vote(ballot),
-                prev_log_id: previous.map(log_id),
-                entries: entries.into_iter().map(entry).collect(),
-                leader_commit: committed.map(log_id),
-            };
-            append_entries(shared, Arc::clone(seat), request).await?
+        (Question::Append { to, ballot, previous, entries, committed }, Some(seat)) if is_for(to, seat) => {
+            let request = Append { ballot, previous, entries, committed };
+            raft_handlers::append_entries(shared, Arc::clone(seat), request).await?
         }
-        (Question::CatchUp { to, ballot, reached }, Some(seat)) if to == seat.id => {
-            snapshot_transfer::install(shared, seat, asker, ballot, reached).await?
+        (Question::CatchUp { to, ballot, reached }, Some(seat)) if is_for(to, seat) => {
+            raft_handlers::install_snapshot(shared, seat, asker, ballot, reached).await?
+        }
+        (Question::MayLead(ledger), Some(seat)) if ledger == seat.id.ledger && shared.is_fit_successor(seat) => {
+            Answer::Yes
+        }
+        (Question::HandOver { to, ballot, last }, Some(seat)) if is_for(to, seat) && shared.is_fit_successor(seat) => {
+            raft_handlers::take_over(seat, ballot, last).await?
+        }
+        (Question::RolledBack(to), Some(seat)) if to == seat.id => {
+            seat.mark_rolled_back();
+            Answer::Yes
         }
         (Question::Events { ledger, tenant, after }, Some(seat)) if ledger == seat.id.ledger => {
             page(replica, &tenant, after)?
@@ -80,43 +83,14 @@ pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -
         // The request is for another ledger or seat, or for a promise that this node cannot make.
         (Question::Accept(_) | Question::Join { .. } | Question::Vote { .. } | Question::Append { .. }, _)
         | (Question::CatchUp { .. } | Question::Events { .. } | Question::Tenants(_), _)
-        | (Question::Texts { .. } | Question::Text { .. }, _) => Answer::No,
+        | (Question::Texts { .. } | Question::Text { .. }, _)
+        | (Question::MayLead(_) | Question::HandOver { .. } | Question::RolledBack(_), _) => Answer::No,
     })
 }
 
-async fn request_vote(shared: &Shared, seat: &Seat, request: VoteRequest<u64>) -> Result<Answer, AnswerError> {
-    let permit = shared.contact.begin_rpc(1);
-    let response = seat.raft.vote(request).await.map_err(AnswerError::ended)?;
-    drop(permit);
-    if response.vote_granted {
-        shared.contact.reset_election_timer();
-    }
-    let last = response.last_log_id.as_ref().map(place_of);
-    Ok(Answer::Vote { ballot: ballot_of(&response.vote), is_granted: response.vote_granted, last })
-}
-
-async fn append_entries(
-    shared: &Shared,
-    seat: Arc<Seat>,
-    request: AppendEntriesRequest<Types>,
-) -> Result<Answer, AnswerError> {
-    let permits = if request.entries.is_empty() { 1 } else { PERMITS_FOR_ENTRIES };
-    let Some(permit) = shared.contact.begin_rpc(permits) else { return Ok(Answer::No) };
-    // A task holds the permit, because openraft keeps the request even if the leader cancels it.
-    let appending = tokio::spawn(async move {
-        let _permit = permit;
-        seat.raft.append_entries(request).await
-    });
-    let answer = match appending.await.map_err(AnswerError::ended)?.map_err(AnswerError::ended)? {
-        AppendEntriesResponse::HigherVote(vote) => return Ok(Answer::Outvoted(ballot_of(&vote))),
-        AppendEntriesResponse::Success => Answer::Appended(None),
-        AppendEntriesResponse::PartialSuccess(up_to) => Answer::Appended(Some(up_to.as_ref().map(place_of))),
-        AppendEntriesResponse::Conflict => Answer::Conflict,
-    };
-    // The acknowledgement may cover entries that this node appended as leader and has not synced yet.
-    shared.disk.synced(u64::MAX).await?;
-    shared.contact.reset_election_timer();
-    Ok(answer)
+/// Whether this is the seat that an RPC names, and it still takes part.
+fn is_for(to: StoredSeat, seat: &Seat) -> bool {
+    to == seat.id && seat.takes_part()
 }
 
 async fn decide_forwarded(shared: &Shared, sender: NodeId, commands: Vec<Command>) -> Vec<Decided> {
@@ -133,14 +107,14 @@ async fn decide_forwarded(shared: &Shared, sender: NodeId, commands: Vec<Command
 }
 
 /// The status also answers a pre-vote, so it names the leader only if that is known to be alive, or is being elected.
-fn status(shared: &Shared, seat: Option<&Seat>) -> Answer {
+fn status(shared: &Shared, seat: Option<&Seat>) -> Result<Answer, LedgerError> {
     let has_leader =
         |seat: &&Seat| (seat.is_leader() && !shared.should_step_down(seat)) || shared.heard_leader_within(1);
     let candidate = seat.zip(shared.log_writes.voting_for()).and_then(|(seat, candidate)| seat.node_of(candidate));
-    let StoredApplied { place, events, state, .. } = shared.ledger().applied().unwrap_or_default();
-    Answer::Standing {
+    let StoredApplied { place, events, state, .. } = shared.ledger().applied()?;
+    Ok(Answer::Standing {
         former: shared.ledger().former().unwrap_or_default(),
-        last: shared.ledger().log_ends().ok().and_then(|ends| ends.last),
+        last: shared.ledger().log_ends()?.last,
         applied: place.map_or(0, |place| place.index),
         events,
         digest: state.sum,
@@ -148,7 +122,7 @@ fn status(shared: &Shared, seat: Option<&Seat>) -> Answer {
         // A leaving member reports no seat, so that the leader replaces it.
         seat: seat.filter(|_| shared.is_member(shared.node)).map(|seat| seat.id),
         leader: candidate.or_else(|| seat.filter(has_leader).and_then(Seat::leader)),
-    }
+    })
 }
 
 /// A page of events for a snapshot transfer. It ends with the first long text, since each may have a megabyte.

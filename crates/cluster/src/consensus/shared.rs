@@ -41,18 +41,18 @@ pub(super) struct Shared {
     pub(super) to_decide: CommandQueue,
     /// Filled by `submitting` on other nodes, drained by `forwarding`.
     pub(super) to_forward: CommandQueue,
-    /// Changed by `bootstrap` and `quorum_recovery`, emptied at shutdown.
+    /// Changed by `bootstrap`, `rollback` and `quorum_recovery`, emptied at shutdown.
     pub(super) seat: CurrentSeat,
     /// Advanced by `state_machine`, and reset when the seat changes. `snapshot_transfer` may mark it as stopped.
     pub(super) progress: watch::Sender<Progress>,
-    /// Changed by `rpc_handlers` and `snapshot_transfer` on a follower, and by `election` and `leadership`.
+    /// Changed by `raft_handlers` and `snapshot_transfer` on a follower, and by `election` and `leadership`.
     pub(super) contact: LeaderContact,
     pub(super) log_writes: Arc<LogWrites>,
     /// Changed by `bootstrap`.
     pub(super) formation: Formation,
     /// Changed by `voters`.
     pub(super) reported_seats: ReportedSeats,
-    /// Changed by `split_brain`.
+    /// Changed by `split_brain` and `raft_handlers`.
     pub(super) divergence: Divergence,
     /// Changed by `read_index`.
     pub(super) freshness: Freshness,
@@ -62,6 +62,8 @@ pub(super) struct Shared {
     pub(super) verifying: Arc<AsyncMutex<()>>,
     /// A bit for each task that has panicked and does not run again yet. Changed by `tasks`.
     pub(super) failed_tasks: AtomicU8,
+    /// Set by `hand_over` when the node stops.
+    pub(super) declines_lead: AtomicBool,
 }
 
 impl Shared {
@@ -92,17 +94,29 @@ impl Shared {
         self.contact.silence().is_some_and(|silence| silence < self.timing().election * election_timeouts)
     }
 
-    /// Whether this node is fit to lead: its disk has room, its clock is right, its state has not diverged, and all its tasks run.
+    /// Whether this node is fit to lead: its disk has room, its clock is right, its state has not diverged, all its tasks run, and it is
+    /// not stopping.
     pub(super) fn may_lead(&self) -> bool {
         self.disk.has_room()
             && self.peers.may_lead()
             && !self.divergence.has_diverged()
             && self.failed_tasks.load(Ordering::Relaxed) == 0
+            && !self.declines_lead.load(Ordering::Relaxed)
+    }
+
+    /// Whether the ledger would go on with this node as its leader.
+    pub(super) fn is_fit_successor(&self, seat: &Seat) -> bool {
+        let is_current = self.progress.borrow().stopped.is_none();
+        self.may_lead() && seat.takes_part() && is_current && self.is_member(self.node) && !self.disk.hangs()
+    }
+
+    pub(super) fn decline_lead(&self) {
+        self.declines_lead.store(true, Ordering::Relaxed);
     }
 
     /// Whether this node is the leader, but is unfit, cannot commit, or has not heard from a quorum for two election timeouts.
     pub(super) fn should_step_down(&self, seat: &Seat) -> bool {
-        let silence = seat.metrics().millis_since_quorum_ack.map(Duration::from_millis);
+        let silence = seat.quorum_silence();
         let silence_max = self.timing().election * 2;
         // A new leader has no acknowledgement yet, so its time counts from the election.
         let is_acknowledged =
@@ -134,7 +148,7 @@ impl Shared {
     pub(super) fn awaits_voters(&self, seat: &Seat) -> bool {
         seat.is_leader()
             && !seat.has_several_committed_voters()
-            && self.peers.members().len() >= VOTERS
+            && self.peers.members().iter().filter(|(node, _)| self.peers.runs_ledger(*node)).count() >= VOTERS
             && self.ledger().applied().is_ok_and(|applied| applied.events == 0)
     }
 
@@ -147,11 +161,11 @@ impl Shared {
         let knows_leader = seat.metrics().current_leader.is_some();
         if self.progress.borrow().stopped.is_some() {
             LedgerState::UpgradeNeeded
-        } else if seat.metrics().running_state.is_err() {
+        } else if seat.has_failed() {
             LedgerState::Failed
         } else if self.divergence.has_diverged() {
             LedgerState::Diverged
-        } else if !seat.is_admitted() || self.awaits_voters(&seat) {
+        } else if !seat.is_admitted() || seat.is_rolled_back() || self.awaits_voters(&seat) {
             LedgerState::Forming
         } else if knows_leader && (seat.is_leader() || self.has_live_leader()) && !self.should_step_down(&seat) {
             LedgerState::Ready
@@ -342,13 +356,23 @@ impl ReportedSeats {
 #[derive(Default)]
 pub(super) struct Divergence {
     has_diverged: AtomicBool,
+    is_contradicted: AtomicBool,
     other_ledger: Mutex<Option<LedgerId>>,
 }
 
 impl Divergence {
-    /// Whether the state of this replica differs from that of the majority.
+    /// Whether the state of this replica differs from that of the majority, or its log from that of the leader.
     pub(super) fn has_diverged(&self) -> bool {
-        self.has_diverged.load(Ordering::Relaxed)
+        self.has_diverged.load(Ordering::Relaxed) || self.is_contradicted()
+    }
+
+    /// Whether the leader lacks entries that this node has applied. It ends when a leader that has them is heard.
+    fn is_contradicted(&self) -> bool {
+        self.is_contradicted.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn swap_contradicted(&self, is_contradicted: bool) -> bool {
+        self.is_contradicted.swap(is_contradicted, Ordering::Relaxed)
     }
 
     pub(super) fn swap_diverged(&self, has_diverged: bool) -> bool {
@@ -365,17 +389,31 @@ impl Divergence {
     }
 }
 
-/// The latest instant such that this replica is known to have all writes that any node acknowledged before it.
 #[derive(Default)]
-pub(super) struct Freshness(Mutex<Option<Instant>>);
+pub(super) struct Freshness {
+    /// The latest instant such that this replica is known to have all writes that any node acknowledged before it.
+    as_of: Mutex<Option<Instant>>,
+    /// When this node last acknowledged a write that another member had executed for it.
+    required: Mutex<Option<Instant>>,
+}
 
 impl Freshness {
     pub(super) fn as_of(&self) -> Option<Instant> {
-        *lock(&self.0)
+        *lock(&self.as_of)
     }
 
     pub(super) fn advance_to(&self, instant: Instant) {
-        let mut as_of = lock(&self.0);
+        let mut as_of = lock(&self.as_of);
         *as_of = (*as_of).max(Some(instant));
+    }
+
+    pub(super) fn require_now(&self) {
+        *lock(&self.required) = Some(Instant::now());
+    }
+
+    /// Whether this replica may lack a write that this node has acknowledged.
+    pub(super) fn is_overdue(&self) -> bool {
+        let required = *lock(&self.required);
+        required.is_some() && self.as_of() <= required
     }
 }

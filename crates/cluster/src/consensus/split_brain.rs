@@ -27,7 +27,7 @@ pub(super) async fn detect_divergence(shared: &Shared) {
     let mut statuses = poll_all(shared).await;
     statuses.retain(|peer| peer.is_in(seat.id.ledger));
     let compare = |(index, digest)| Some((index, digest, shared.progress.borrow().digest_at(index)? == digest));
-    let compared: Vec<_> = statuses.iter().filter_map(|peer| compare(peer.state?)).collect();
+    let compared: Vec<_> = statuses.iter().filter_map(|peer| compare((peer.applied, peer.digest?))).collect();
     // This is the only regular poll of a follower, so it serves for the history too.
     adopt_recovery_history(shared, statuses).await;
     let Some(has_diverged) = has_diverged(&compared) else { return };

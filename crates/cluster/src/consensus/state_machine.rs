@@ -3,17 +3,21 @@
 //! A snapshot has only metadata. Events are never removed, so a lagging follower fetches those instead: see `snapshot_transfer`.
 
 use std::collections::VecDeque;
+use std::io;
 use std::time::Duration;
 
-use openraft::storage::RaftStateMachine;
-use openraft::{LogId, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError, StorageIOError, StoredMembership};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
+use openraft::RaftSnapshotBuilder;
+use openraft::storage::{EntryResponder, RaftStateMachine};
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
-use plimsoll_wire::record::ledger::{LogEntry, StoredApplied, StoredSeat};
+use plimsoll_wire::record::ledger::{LogEntry, LogPlace, StoredApplied, StoredSeat};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::timing::WRITE_TIMEOUT;
-use super::translate::{Entry, Outcome, Types, failed, log_entry_of, place_of, seats_of, snapshot};
+use super::translate::{
+    LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, Types, log_entry_of, place_of, seats_of, snapshot,
+};
 
 /// How far a node has applied the log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,6 +26,8 @@ pub struct Progress {
     pub index: u64,
     /// The reason, if the node has stopped applying at an event of a newer version.
     pub stopped: Option<String>,
+    /// The last applied entry.
+    pub(super) place: Option<LogPlace>,
     /// Recent applied indexes with the digest of the state at each, to detect divergence.
     digests: VecDeque<(u64, u128)>,
 }
@@ -31,6 +37,7 @@ const DIGESTS_KEPT: usize = 8_192;
 
 impl Progress {
     fn advance_to(&mut self, applied: &StoredApplied) {
+        self.place = applied.place;
         self.index = applied.place.map_or(0, |place| place.index);
         if self.digests.len() == DIGESTS_KEPT {
             self.digests.pop_front();
@@ -51,6 +58,9 @@ impl Progress {
     }
 }
 
+/// The most entries in one write to the state.
+const APPLIED_AT_ONCE: usize = 64;
+
 #[derive(Debug, Clone)]
 pub(super) struct StateMachine {
     disk: LedgerDisk,
@@ -63,29 +73,10 @@ impl StateMachine {
     pub(super) const fn new(disk: LedgerDisk, seat: Option<StoredSeat>, progress: watch::Sender<Progress>) -> Self {
         Self { disk, seat, progress }
     }
-}
 
-impl RaftSnapshotBuilder<Types> for StateMachine {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError<u64>> {
-        let applied = self.disk.ledger().applied().map_err(failed(StorageIOError::read_state_machine))?;
-        Ok(snapshot(applied.place, &applied.seats, applied.seats_by))
-    }
-}
-
-impl RaftStateMachine<Types> for StateMachine {
-    type SnapshotBuilder = Self;
-
-    async fn applied_state(&mut self) -> Result<(Option<LogId<u64>>, StoredMembership<u64, u64>), StorageError<u64>> {
-        let meta = self.build_snapshot().await?.meta;
-        Ok((meta.last_log_id, meta.last_membership))
-    }
-
-    async fn apply<Entries>(&mut self, entries: Entries) -> Result<Vec<Outcome>, StorageError<u64>>
-    where
-        Entries: IntoIterator<Item = Entry> + Send,
-        Entries::IntoIter: Send,
-    {
-        let entries: Vec<LogEntry> = entries.into_iter().map(|entry| log_entry_of(&entry)).collect();
+    async fn apply_batch(&self, batch: Vec<EntryResponder<Types>>) -> io::Result<()> {
+        let (entries, responders): (Vec<LogEntry>, Vec<_>) =
+            batch.into_iter().map(|(entry, responder)| (log_entry_of(&entry), responder)).unzip();
         let seat = self.seat;
         let applying = self.disk.write(move |writer| {
             writer.check_seat(seat)?;
@@ -93,29 +84,57 @@ impl RaftStateMachine<Types> for StateMachine {
             let newer = entries.get(outcomes.len()).and_then(|entry| LedgerWriter::check_known(entry).err());
             Ok((outcomes, writer.applied().clone(), newer))
         });
-        let (outcomes, applied, newer) = applying.await.map_err(failed(StorageIOError::write_state_machine))?;
+        let (outcomes, applied, newer) = applying.await.map_err(io::Error::other)?;
         let stopped = newer.as_ref().map(ToString::to_string);
         self.progress.send_modify(|progress| {
             progress.advance_to(&applied);
             progress.stopped = stopped;
         });
-        match newer {
-            None => Ok(outcomes.into_iter().map(Outcome).collect()),
-            // This stops openraft. It resumes at this entry after an upgrade.
-            Some(error) => Err(failed(StorageIOError::write_state_machine)(error)),
+        for (responder, outcome) in responders.into_iter().zip(outcomes) {
+            if let Some(responder) = responder {
+                responder.send(Outcome(outcome));
+            }
         }
+        // An error stops openraft. It resumes at the newer entry after an upgrade.
+        newer.map_or(Ok(()), |error| Err(io::Error::other(error)))
+    }
+}
+
+impl RaftSnapshotBuilder<Types> for StateMachine {
+    type SnapshotData = ();
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let applied = self.disk.ledger().applied().map_err(io::Error::other)?;
+        Ok(snapshot(applied.place, &applied.seats, applied.seats_by))
+    }
+}
+
+impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = ();
+    type SnapshotBuilder = Self;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        let meta = self.build_snapshot().await?.meta;
+        Ok((meta.last_log_id, meta.last_membership))
+    }
+
+    async fn apply<Entries>(&mut self, entries: Entries) -> io::Result<()>
+    where
+        Entries: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
+    {
+        let mut batches = entries.try_chunks(APPLIED_AT_ONCE);
+        while let Some(batch) = batches.next().await {
+            self.apply_batch(batch.map_err(|failed| failed.1)?).await?;
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<()>, StorageError<u64>> {
-        Ok(Box::new(()))
-    }
-
     /// The events are here already: see `snapshot_transfer`.
-    async fn install_snapshot(&mut self, meta: &SnapshotMeta<u64, u64>, _: Box<()>) -> Result<(), StorageError<u64>> {
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, (): ()) -> io::Result<()> {
         let applied = StoredApplied {
             place: meta.last_log_id.as_ref().map(place_of),
             seats: seats_of(meta.last_membership.membership()),
@@ -128,12 +147,12 @@ impl RaftStateMachine<Types> for StateMachine {
             writer.skip_to(applied)?;
             Ok(writer.applied().clone())
         });
-        let applied = installed.await.map_err(failed(StorageIOError::write_state_machine))?;
+        let applied = installed.await.map_err(io::Error::other)?;
         self.progress.send_modify(|progress| progress.reset_to(&applied));
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError<u64>> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         Ok(Some(self.build_snapshot().await?).filter(|snapshot| snapshot.meta.last_log_id.is_some()))
     }
 }

@@ -17,9 +17,9 @@ pub enum LedgerState {
     NoMajority,
     /// The log has an event of a newer version: this node has to be upgraded.
     UpgradeNeeded,
-    /// The ledger's disk has failed: this node has to be restarted.
+    /// The Raft server has ended, after a failure of the disk or a panic: this node has to be restarted.
     Failed,
-    /// This replica has diverged from the majority.
+    /// This replica has diverged from the majority, or has committed writes that the leader lacks.
     Diverged,
 }
 
@@ -53,7 +53,7 @@ impl fmt::Display for LedgerState {
             Self::Ready => "ready",
             Self::NoMajority => "without a quorum",
             Self::UpgradeNeeded => "of a newer version than this node",
-            Self::Failed => "closed on this node, as its disk failed",
+            Self::Failed => "closed on this node after a failure, until it is restarted",
             Self::Diverged => "different here from that of the other members",
         })
     }

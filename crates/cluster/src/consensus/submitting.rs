@@ -1,8 +1,12 @@
 //! Sends a client's command to the leader, retries it, and waits until the result is applied here.
 //!
 //! The command's id makes retries safe: if a reply was lost, any later leader knows whether the command was executed.
+//!
+//! But an unanswered attempt may also still be on its way. If the retry leaves an event, the id makes that attempt void. If it leaves none,
+//! as when it is refused, nothing stops the attempt from succeeding later. The outcome is unknown then.
 
-use plimsoll_domain::ledger::{Command, Sequence, TEXT_WITHIN_BYTES_MAX};
+use plimsoll_domain::ledger::{Command, Refusal, Sequence, TEXT_WITHIN_BYTES_MAX, rows};
+use plimsoll_domain::planted::{self, Bug};
 use plimsoll_wire::peer::ledger::{Decided, known_since};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -27,12 +31,14 @@ pub(super) async fn submit(shared: &Shared, command: Command) -> Result<Sequence
         match attempt(shared, &seat, &command, started, deadline).await {
             Decided::Done { by, index } => {
                 let is_applied = shared.wait_until_applied(index, deadline).await;
-                return if is_applied { Ok(by) } else { Err(SubmitError::OutcomeUnknown) };
+                let is_final = is_applied && (!may_be_logged || is_id_taken(shared, &command));
+                return if is_final { Ok(by) } else { Err(SubmitError::OutcomeUnknown) };
             }
             Decided::Refused { refusal, index } => {
                 // The client's next read should show the reason.
                 shared.wait_until_applied(index, deadline).await;
-                return Err(refusal.into());
+                let is_final = !may_be_logged || refusal == Refusal::KeyReused || planted::has(Bug::RefusalOvertaken);
+                return Err(if is_final { refusal.into() } else { SubmitError::OutcomeUnknown });
             }
             Decided::Unknown => may_be_logged = true,
             Decided::Unreadable if !may_be_logged => return Err(SubmitError::Unreadable),
@@ -47,6 +53,11 @@ pub(super) async fn submit(shared: &Shared, command: Command) -> Result<Sequence
         }
         sleep(shared.timing().heartbeat / 2).await;
     }
+}
+
+/// Whether an event has the command's id. A command that changes nothing leaves no event, unless it has an idempotency key.
+fn is_id_taken(shared: &Shared, command: &Command) -> bool {
+    rows::answer(&shared.ledger().tenant(&command.tenant), &command.id).is_ok_and(|answer| answer.is_some())
 }
 
 async fn attempt(shared: &Shared, seat: &Seat, command: &Command, since: Instant, deadline: Instant) -> Decided {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::StorageError;
-use openraft::testing::{StoreBuilder, Suite};
+use openraft::testing::log::{StoreBuilder, Suite};
 use plimsoll_domain::id::{NodeId, Region, SeatId, TenantId};
 use plimsoll_domain::ledger::directives::{self, Content, DirectiveId};
 use plimsoll_domain::ledger::{
@@ -17,7 +17,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::engine::memory::Memory;
 use plimsoll_store::ledger::{LedgerDisk, LedgerWriter};
 use plimsoll_wire::peer::ledger::{Question, decode_answer, decode_question, encode_answer, encode_question};
-use plimsoll_wire::peer::{EXTENDS_LEDGER, Frames, HAS_LEDGER, NEWEST};
+use plimsoll_wire::peer::{EXTENDS_LEDGER, Frames, HANDS_OVER, HAS_LEDGER, NEWEST};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::task::JoinSet;
@@ -25,273 +25,32 @@ use tokio::time::{Instant, sleep, timeout};
 
 mod disks;
 mod failures;
+mod hand_over;
+mod late_attempts;
 mod members;
+mod net;
+mod removal;
 mod restarts;
+mod rollback;
 
+use self::net::*;
 use super::log_store::LogStore;
 use super::state_machine::{Progress, StateMachine};
 use super::translate::Types;
 use super::*;
 
-/// A timeout far longer than any step takes.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-#[derive(Default)]
-struct World {
-    nodes: BTreeMap<NodeId, Consensus>,
-    members: BTreeMap<NodeId, Region>,
-    /// Partitioned nodes.
-    cut: BTreeSet<NodeId>,
-    /// A node whose requests and answers are silently dropped.
-    gone: Option<NodeId>,
-    /// A node that answers no question, and how many it was asked.
-    refusing: Option<(NodeId, usize)>,
-    starts: u64,
-    /// A node that may not lead.
-    unfit: Option<NodeId>,
-    /// Nodes that know that they leave. The others do not yet.
-    leaving: BTreeSet<NodeId>,
-    /// The newest version that the oldest node speaks.
-    common_version: Option<u16>,
-    /// A node whose wall clock panics.
-    broken_clock: Option<NodeId>,
-    /// How much longer than a moment the disks take to sync.
-    slowness: Duration,
-    /// Nodes whose disks are fast all the same.
-    fast: BTreeSet<NodeId>,
-    /// A node whose entries are lost on the way, while its heartbeats pass.
-    losing_entries: Option<NodeId>,
-}
-
-#[derive(Clone, Default)]
-struct Net(Arc<Mutex<World>>);
-
-/// The net, as one node sees it.
-struct NodePeers(Net, NodeId);
-
-impl Peers for NodePeers {
-    fn members(&self) -> Vec<(NodeId, Region)> {
-        let world = self.0.0.lock().unwrap();
-        let stays = |node: &NodeId| *node != self.1 || !world.leaving.contains(node);
-        world.members.iter().filter(|(node, _)| stays(node)).map(|(node, region)| (*node, region.clone())).collect()
-    }
-
-    fn common_version(&self) -> u16 {
-        self.0.0.lock().unwrap().common_version.unwrap_or(NEWEST)
-    }
-
-    fn may_lead(&self) -> bool {
-        self.0.0.lock().unwrap().unfit != Some(self.1)
-    }
-
-    fn ask(&self, node: NodeId, question: Question) -> Asking<'_> {
-        Box::pin(async move {
-            if let Some((_, asked)) =
-                self.0.0.lock().unwrap().refusing.as_mut().filter(|(refusing, _)| *refusing == node)
-            {
-                *asked += 1;
-                assert!(*asked < 10_000, "it is asked again and again, in no time");
-                return Err(Unanswered::Unknown);
-            }
-            let has_entries = matches!(&question, Question::Append { entries, .. } if !entries.is_empty());
-            if has_entries && self.0.0.lock().unwrap().losing_entries == Some(self.1) {
-                return Err(Unanswered::Unknown);
-            }
-            let is_gone = |gone: NodeId| gone == self.1 || gone == node;
-            if self.0.0.lock().unwrap().gone.is_some_and(is_gone) {
-                return pending().await;
-            }
-            sleep(Duration::from_millis(1)).await;
-            let reached = || {
-                let world = self.0.0.lock().unwrap();
-                let is_cut = world.cut.contains(&self.1) || world.cut.contains(&node);
-                world.nodes.get(&node).filter(|_| !is_cut).cloned()
-            };
-            let asked = reached().ok_or(Unanswered::NotHeard)?;
-            let question = decode_question(Frames::only(&encode_question(&question)).unwrap()).unwrap();
-            let answer = asked.answer(self.1, question).await.map_err(|_| Unanswered::Unknown)?;
-            sleep(Duration::from_millis(1)).await;
-            reached().ok_or(Unanswered::Unknown)?;
-            Ok(decode_answer(Frames::only(&encode_answer(&answer)).unwrap()).unwrap())
-        })
-    }
-}
-
-struct Node {
-    id: NodeId,
-    consensus: Consensus,
-    engine: Memory,
-    tasks: JoinSet<()>,
-    disk: JoinHandle<()>,
-}
-
-impl Net {
-    async fn start(&self, number: u64, engine: Memory, forms_alone: bool) -> Node {
-        let id = NodeId::new(number);
-        let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(engine.clone())).unwrap());
-        let net = self.clone();
-        let sync = move || {
-            let world = net.0.lock().unwrap();
-            sleep(Duration::from_millis(1) + if world.fast.contains(&id) { Duration::ZERO } else { world.slowness })
-        };
-        let working = tokio::spawn(work.run_as_task(sync));
-        let region = Region::parse(["eu", "us", "ap"][usize::try_from(number % 3).unwrap()]).unwrap();
-        let seed = {
-            let mut world = self.0.lock().unwrap();
-            world.members.insert(id, region);
-            world.starts += 1;
-            number << 32 | world.starts
-        };
-        let (began, net) = (Instant::now(), self.clone());
-        let wall_clock = move || {
-            let broken_clock = net.0.lock().unwrap().broken_clock;
-            assert_ne!(broken_clock, Some(id), "on purpose");
-            UnixNanos::new(u64::try_from(began.elapsed().as_nanos()).unwrap())
-        };
-        let options = ConsensusOptions {
-            node: id,
-            disk,
-            peers: Arc::new(NodePeers(self.clone(), id)),
-            clock: crate::clock::NodeClock::start(Arc::new(wall_clock)),
-            forms_alone,
-            seed,
-        };
-        let consensus = Consensus::start(options).await.unwrap();
-        let tasks = ConsensusTask::ALL.map(|task| consensus.clone().run(task)).into_iter().collect();
-        self.0.lock().unwrap().nodes.insert(id, consensus.clone());
-        Node { id, consensus, engine, tasks, disk: working }
-    }
-
-    /// Three nodes, of which the first had formed a ledger by itself.
-    async fn three(&self) -> Vec<Node> {
-        let mut nodes = vec![self.start(1, Memory::new(), true).await];
-        nodes[0].put("first", "text").await.unwrap();
-        for number in 2..=3 {
-            nodes.push(self.start(number, Memory::new(), false).await);
-        }
-        until("three vote", || nodes.iter().all(|node| node.consensus.status().unwrap().voters.len() == 3)).await;
-        nodes
-    }
-
-    fn cut(&self, node: NodeId) {
-        self.0.lock().unwrap().cut.insert(node);
-    }
-
-    fn heal(&self) {
-        self.0.lock().unwrap().cut.clear();
-    }
-}
-
-impl Node {
-    /// Simulates a power loss.
-    async fn crash(self, net: &Net) -> Memory {
-        net.0.lock().unwrap().nodes.remove(&self.id);
-        self.disk.abort();
-        drop(self.disk.await);
-        self.engine.crash();
-        drop(self.tasks);
-        self.engine
-    }
-
-    async fn put(&self, id: &str, goal: &str) -> Result<Sequence, SubmitError> {
-        self.put_with(None, id, goal, Expected::Unsaid).await
-    }
-
-    async fn retire(&self, id: &str) -> Result<Sequence, SubmitError> {
-        let id = DirectiveId::parse(id).unwrap();
-        self.submit(None, directives::Command::Retire { id, expected: Expected::Unsaid }).await
-    }
-
-    async fn put_with(
-        &self,
-        key: Option<&str>,
-        id: &str,
-        goal: &str,
-        expected: Expected,
-    ) -> Result<Sequence, SubmitError> {
-        self.submit(key, put(id, goal, expected)).await
-    }
-
-    async fn submit(&self, key: Option<&str>, body: directives::Command) -> Result<Sequence, SubmitError> {
-        self.submit_for(acme(), key, body).await
-    }
-
-    async fn submit_for(
-        &self,
-        tenant: TenantId,
-        key: Option<&str>,
-        body: impl Into<CommandBody>,
-    ) -> Result<Sequence, SubmitError> {
-        let drawn = CommandId::Drawn(u128::from(self.consensus.shared.random.draw()));
-        let command = Command {
-            tenant,
-            actor: Actor::parse("ci").unwrap(),
-            id: key.map_or(drawn, |key| CommandId::Given(IdempotencyKey::parse(key).unwrap())),
-            body: body.into(),
-        };
-        self.consensus.submit(command).await
-    }
-
-    fn goal(&self, id: &str) -> Option<Text> {
-        let directive = self.consensus.ledger().directive(&acme(), &DirectiveId::parse(id).unwrap()).unwrap();
-        directive.map(|directive| directive.goal)
-    }
-
-    fn leads(&self) -> bool {
-        self.consensus.status().unwrap().leader == Some(self.id)
-    }
-
-    fn term(&self) -> u64 {
-        self.consensus.term()
-    }
-
-    fn state(&self) -> LedgerState {
-        self.consensus.status().unwrap().state
-    }
-}
-
-fn put(id: &str, goal: &str, expected: Expected) -> directives::Command {
-    let content = Content { title: None, goal: goal.into(), pull_request: None, branch: None };
-    directives::Command::Put { id: DirectiveId::parse(id).unwrap(), content, expected }
-}
-
-fn acme() -> TenantId {
-    TenantId::parse("acme").unwrap()
-}
-
-async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let waiting = async {
-        while !is_so() {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    assert!(timeout(PATIENCE, waiting).await.is_ok(), "it does not come to this: {what}");
-}
-
-/// Waits until all have applied the same, and compares what came out.
-async fn agree(nodes: &[Node]) {
-    let status = |node: &Node| node.consensus.status().unwrap();
-    until("all are equal", || nodes.iter().all(|node| status(node).applied == status(&nodes[0]).applied)).await;
-    for node in nodes {
-        assert_eq!(status(node).digest, status(&nodes[0]).digest);
-        let stream_head = node.consensus.ledger().stream_head(&acme()).unwrap();
-        let folded = node.consensus.ledger().fold_again(&acme(), stream_head.last).unwrap();
-        assert_eq!(folded.folded, status(node).digest);
-    }
-}
-
-#[test]
-fn the_storage_passes_the_suite_of_openraft() {
+#[tokio::test]
+async fn the_storage_passes_the_suite_of_openraft() {
     struct Builder;
     impl StoreBuilder<Types, LogStore, StateMachine, JoinHandle<()>> for Builder {
-        async fn build(&self) -> Result<(JoinHandle<()>, LogStore, StateMachine), StorageError<u64>> {
+        async fn build(&self) -> Result<(JoinHandle<()>, LogStore, StateMachine), StorageError<Types>> {
             let (disk, work) = LedgerDisk::new(LedgerWriter::open(Arc::new(Memory::new())).unwrap());
             let working = tokio::spawn(work.run_as_task(|| std::future::ready(())));
             let state = StateMachine::new(disk.clone(), None, watch::Sender::new(Progress::default()));
             Ok((working, LogStore::new(disk, Arc::default(), SeatId::new(1)), state))
         }
     }
-    Suite::test_all(Builder).unwrap();
+    Suite::test_all(Builder).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

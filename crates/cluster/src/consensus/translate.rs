@@ -4,24 +4,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use openraft::{
-    AnyError, CommittedLeaderId, EntryPayload, LogId, Membership, Snapshot, SnapshotMeta, StorageError, StorageIOError,
-    StoredMembership, Vote,
+use openraft::EntryPayload;
+use openraft::type_config::alias::{
+    CommittedLeaderIdOf, EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::ledger::Applied;
-use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::record::ledger::{Ballot, LogBody, LogEntry, LogPlace, Seats};
 
 use super::runtime::Runtime;
+use super::state_machine::StateMachine;
 
 /// The encoded payload of a log entry.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Proposal(pub(super) Arc<[u8]>);
 
-impl fmt::Debug for Proposal {
+impl fmt::Display for Proposal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} bytes", self.0.len())
+    }
+}
+
+impl fmt::Debug for Proposal {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, formatter)
     }
 }
 
@@ -36,32 +42,37 @@ openraft::declare_raft_types!(
         R = Outcome,
         NodeId = u64,
         Node = u64,
-        SnapshotData = (),
         AsyncRuntime = Runtime,
 );
 
-pub(super) type Raft = openraft::Raft<Types>;
-pub(super) type Entry = openraft::Entry<Types>;
+pub(super) type Raft = openraft::Raft<Types, StateMachine>;
+pub(super) type Entry = EntryOf<Types>;
+pub(super) type LogId = LogIdOf<Types>;
+pub(super) type Vote = VoteOf<Types>;
+pub(super) type Membership = openraft::Membership<u64, u64>;
+pub(super) type StoredMembership = StoredMembershipOf<Types>;
+pub(super) type Snapshot = SnapshotOf<Types, ()>;
+pub(super) type SnapshotMeta = SnapshotMetaOf<Types>;
 
-pub(super) const fn place_of(id: &LogId<u64>) -> LogPlace {
+pub(super) const fn place_of(id: &LogId) -> LogPlace {
     LogPlace { term: id.leader_id.term, leader: SeatId::new(id.leader_id.node_id), index: id.index }
 }
 
-pub(super) fn log_id(place: LogPlace) -> LogId<u64> {
-    LogId::new(CommittedLeaderId::new(place.term, place.leader.number()), place.index)
+pub(super) fn log_id(place: LogPlace) -> LogId {
+    LogId::new(CommittedLeaderIdOf::<Types> { term: place.term, node_id: place.leader.number() }, place.index)
 }
 
-pub(super) const fn ballot_of(vote: &Vote<u64>) -> Ballot {
+pub(super) const fn ballot_of(vote: &Vote) -> Ballot {
     let leader = &vote.leader_id;
     Ballot { term: leader.term, candidate: SeatId::new(leader.node_id), is_elected: vote.committed }
 }
 
-pub(super) fn vote(ballot: Ballot) -> Vote<u64> {
+pub(super) fn vote(ballot: Ballot) -> Vote {
     let candidate = ballot.candidate.number();
     if ballot.is_elected { Vote::new_committed(ballot.term, candidate) } else { Vote::new(ballot.term, candidate) }
 }
 
-pub(super) fn seats_of(membership: &Membership<u64, u64>) -> Seats {
+pub(super) fn seats_of(membership: &Membership) -> Seats {
     let group = |group: &BTreeSet<u64>| group.iter().copied().map(SeatId::new).collect();
     Seats {
         voters: membership.get_joint_config().iter().map(group).collect(),
@@ -69,24 +80,21 @@ pub(super) fn seats_of(membership: &Membership<u64, u64>) -> Seats {
     }
 }
 
-fn membership(seats: &Seats) -> Membership<u64, u64> {
+fn membership(seats: &Seats) -> Membership {
     let group = |group: &Vec<SeatId>| group.iter().map(|seat| seat.number()).collect();
-    let nodes: BTreeMap<u64, u64> = seats.nodes.iter().map(|(seat, node)| (seat.number(), node.number())).collect();
-    Membership::new(seats.voters.iter().map(group).collect(), nodes)
+    // openraft wants a node for each voter. A peer's message may lack one.
+    let mut nodes: BTreeMap<u64, u64> = seats.voters.iter().flatten().map(|voter| (voter.number(), 0)).collect();
+    nodes.extend(seats.nodes.iter().map(|(seat, node)| (seat.number(), node.number())));
+    Membership::new(seats.voters.iter().map(group).collect(), nodes).expect("each voter has a node")
 }
 
 /// The snapshot up to the entry `last`, with the membership that the entry `seats_by` has set.
-pub(super) fn snapshot(last: Option<LogPlace>, seats: &Seats, seats_by: Option<LogPlace>) -> Snapshot<Types> {
+pub(super) fn snapshot(last: Option<LogPlace>, seats: &Seats, seats_by: Option<LogPlace>) -> Snapshot {
     let meta = SnapshotMeta {
         last_log_id: last.map(log_id),
         last_membership: StoredMembership::new(seats_by.map(log_id), membership(seats)),
-        snapshot_id: last.map_or_else(String::new, |last| format!("{}-{}", last.term, last.index)),
     };
-    Snapshot { meta, snapshot: Box::new(()) }
-}
-
-pub(super) fn failed(operation: fn(AnyError) -> StorageIOError<u64>) -> impl Fn(LedgerError) -> StorageError<u64> {
-    move |error| operation(AnyError::new(&error)).into()
+    Snapshot { meta, snapshot: () }
 }
 
 pub(super) fn log_entry_of(entry: &Entry) -> LogEntry {

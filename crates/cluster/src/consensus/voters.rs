@@ -1,35 +1,48 @@
 //! Membership changes on the leader: it adds learners, promotes and demotes voters, and removes abandoned seats.
 //!
-//! There is one voter until three members have seats, and then there are three, in different regions if possible.
+//! There is one voter until three members have seats, and then there are three, in different regions if possible. A change never
+//! leaves voters of which the majority is down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::ChangeMembers;
 use plimsoll_domain::id::{NodeId, Region, SeatId};
+use plimsoll_domain::planted::{self, Bug};
 use plimsoll_wire::peer::ledger::Answer;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::peer_status;
 use super::seat::{Seat, VOTERS};
 use super::shared::Shared;
 use super::split_brain;
+use super::timing::RPC_TIMEOUT;
+
+/// How long the replacement of a voter waits for a member that has never answered. That member may be the voter, with a new node id.
+const UNKNOWN_MEMBER_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Polls the members and makes one membership change at a time, while this node is the leader.
 pub(super) async fn run(shared: Arc<Shared>) {
+    let mut waiting_since = None;
     loop {
         // Clients wait for the voters of a new ledger.
         let heartbeats = if shared.seat.get().is_some_and(|seat| shared.awaits_voters(&seat)) { 1 } else { 10 };
         sleep(shared.timing().heartbeat * heartbeats).await;
         let Some(seat) = shared.seat.get().filter(|seat| seat.is_leader()) else { continue };
         let before = shared.reported_seats.get();
-        let statuses = peer_status::poll_all(&shared).await;
+        let (statuses, fit) = tokio::join!(peer_status::poll_all(&shared), fit_members(&shared, &seat, RPC_TIMEOUT));
         split_brain::detect(&shared, seat.id.ledger, &statuses);
         for peer in statuses {
             let reported = peer.seat.filter(|id| id.ledger == seat.id.ledger).map(|id| id.seat);
             shared.reported_seats.record_poll(peer.node, reported, &before);
         }
-        let Some(change) = Table::read(&shared, &seat).next_change() else { continue };
+        let table = Table::read(&shared, &seat, fit);
+        waiting_since = table.awaits_unknown_member().then(|| waiting_since.unwrap_or_else(Instant::now));
+        if waiting_since.is_some_and(|since| since.elapsed() < UNKNOWN_MEMBER_PATIENCE) {
+            continue;
+        }
+        let Some(change) = table.next_change() else { continue };
         tracing::info!(?change, "changing the members of the ledger");
         let numbers = |seats: BTreeSet<SeatId>| seats.into_iter().map(SeatId::number).collect();
         let change = match change {
@@ -43,6 +56,21 @@ pub(super) async fn run(shared: Arc<Shared>) {
             Err(_) => tracing::info!("the change of the ledger's members is not committed yet"),
         }
     }
+}
+
+/// Whether the other members could take over if this node left now.
+pub(super) async fn could_do_without(shared: &Shared, seat: &Seat) -> bool {
+    let mut table = Table::read(shared, seat, fit_members(shared, seat, shared.timing().election).await);
+    table.members.remove(&shared.node);
+    // Only the leader knows how far the learners are. One that is up will catch up.
+    table.caught_up = table.seats.keys().copied().collect();
+    table.choose_voters(&table.occupied()).is_some()
+}
+
+async fn fit_members(shared: &Shared, seat: &Seat, limit: Duration) -> BTreeSet<NodeId> {
+    let mut fit = peer_status::fit_to_lead(shared, seat.id.ledger, shared.other_members(), limit).await;
+    fit.extend(shared.is_fit_successor(seat).then_some(shared.node));
+    fit
 }
 
 /// Adds a member's seat as a learner, or updates the node id of a known seat.
@@ -79,6 +107,9 @@ struct Table {
     /// The seats that have nearly all of the log.
     caught_up: BTreeSet<SeatId>,
     members: BTreeMap<NodeId, Region>,
+    /// The members that are up, and could lead.
+    fit: BTreeSet<NodeId>,
+    leader: SeatId,
     /// Whether an interrupted change has left a joint configuration.
     is_joint: bool,
     /// The seat that each node reports. Any other seat of that node is abandoned.
@@ -93,31 +124,27 @@ enum Change {
 }
 
 impl Table {
-    fn read(shared: &Shared, leader: &Seat) -> Self {
-        let metrics = leader.metrics();
-        let membership = metrics.membership_config.membership();
-        let index_min = metrics.last_log_index.unwrap_or_default().saturating_sub(shared.disk.log_kept() / 2);
-        let followers = metrics.replication.iter().flatten();
-        let caught_up = followers.filter(|(_, matched)| matched.is_some_and(|matched| matched.index >= index_min));
+    fn read(shared: &Shared, leader: &Seat, fit: BTreeSet<NodeId>) -> Self {
+        let last = leader.metrics().last_log_index.unwrap_or_default();
+        let index_min = last.saturating_sub(shared.disk.log_kept() / 2);
+        let caught_up = leader.replicated().into_iter().filter(|(_, index)| *index >= index_min);
         let mut reported = shared.reported_seats.get();
         reported.insert(shared.node, Some(leader.id.seat));
+        let voters = leader.voters();
         Self {
-            seats: membership.nodes().map(|(seat, node)| (SeatId::new(*seat), NodeId::new(*node))).collect(),
-            voters: membership.voter_ids().map(SeatId::new).collect(),
-            caught_up: caught_up.map(|(seat, _)| SeatId::new(*seat)).chain([leader.id.seat]).collect(),
+            seats: leader.seats(),
+            voters: voters.all().into_keys().collect(),
+            caught_up: caught_up.map(|(seat, _)| seat).chain([leader.id.seat]).collect(),
             members: shared.peers.members().into_iter().collect(),
-            is_joint: membership.get_joint_config().len() > 1,
+            fit,
+            leader: leader.id.seat,
+            is_joint: voters.is_joint(),
             reported,
         }
     }
 
     fn next_change(&self) -> Option<Change> {
-        let occupied: BTreeMap<SeatId, NodeId> =
-            self.seats.keys().filter_map(|seat| Some((*seat, self.occupant(*seat)?))).collect();
-        // A voter that seems abandoned may belong to a member that has not reported yet.
-        if self.has_unknown_members() && !self.voters.iter().all(|voter| occupied.contains_key(voter)) {
-            return None;
-        }
+        let occupied = self.occupied();
         let voters = self.choose_voters(&occupied)?;
         let abandoned: BTreeSet<_> = self.seats.keys().copied().filter(|seat| !occupied.contains_key(seat)).collect();
         let change = if voters != self.voters || self.is_joint {
@@ -130,22 +157,34 @@ impl Table {
 
     /// The best set of voters, or `None` if it is better to wait.
     fn choose_voters(&self, occupied: &BTreeMap<SeatId, NodeId>) -> Option<BTreeSet<SeatId>> {
+        let is_fit = |seat: &SeatId| self.fit.contains(&occupied[seat]) || planted::has(Bug::DeadVoterChosen);
         // Current voters come first, because each change is a risk.
-        let (voters, learners): (Vec<_>, Vec<_>) = occupied.keys().partition(|seat| self.voters.contains(seat));
-        let candidates = voters.into_iter().chain(learners.into_iter().filter(|seat| self.caught_up.contains(seat)));
+        let (mut voters, learners): (Vec<_>, Vec<_>) = occupied.keys().partition(|seat| self.voters.contains(seat));
+        if !planted::has(Bug::DeadVoterChosen) {
+            voters.sort_by_key(|seat| (!is_fit(seat), *seat != self.leader));
+        }
+        let learners = learners.into_iter().filter(|seat| self.caught_up.contains(seat) && is_fit(seat));
+        let candidates = voters.into_iter().chain(learners);
         let mut regions = BTreeSet::new();
         let (first_in_region, others): (Vec<SeatId>, Vec<SeatId>) =
             candidates.partition(|seat| regions.insert(&self.members[&occupied[seat]]));
         let count = if occupied.len() < VOTERS { 1 } else { VOTERS };
         let chosen: Vec<SeatId> = first_in_region.into_iter().chain(others).take(count).collect();
-        match chosen[..] {
-            [] => None,
+        let chosen = match chosen[..] {
             // A learner is catching up to replace a lost disk. Until then three voters stay, so that each write is on two disks.
-            [_, _] if self.voters.len() >= VOTERS && !self.is_joint => None,
+            [_, _] if self.voters.len() >= VOTERS && !self.is_joint => return None,
             // Two voters tolerate no more failures than one, and are twice as likely to have one.
-            [first, _] => Some(BTreeSet::from([first])),
-            _ => Some(chosen.into_iter().collect()),
-        }
+            [first, _] => BTreeSet::from([first]),
+            _ => BTreeSet::from_iter(chosen),
+        };
+        let has_quorum = chosen.iter().filter(|seat| is_fit(seat)).count() > chosen.len() / 2;
+        let is_unchanged = !chosen.is_empty() && chosen == self.voters && !self.is_joint;
+        (has_quorum || is_unchanged).then_some(chosen)
+    }
+
+    /// The seats that members have.
+    fn occupied(&self) -> BTreeMap<SeatId, NodeId> {
+        self.seats.keys().filter_map(|seat| Some((*seat, self.occupant(*seat)?))).collect()
     }
 
     /// The member that reports a seat, or else the one in the log if that has not reported yet. They differ if a node has a new id.
@@ -156,10 +195,10 @@ impl Table {
         self.members.contains_key(node).then_some(*node)
     }
 
-    /// Whether a member has not reported yet, and is not in the Raft membership either.
-    fn has_unknown_members(&self) -> bool {
+    /// Whether a voter seems abandoned, while a member has not reported yet and is not in the Raft membership either.
+    fn awaits_unknown_member(&self) -> bool {
         let is_known = |node| self.reported.contains_key(node) || self.seats.values().any(|known| known == node);
-        !self.members.keys().all(is_known)
+        !self.members.keys().all(is_known) && self.voters.iter().any(|voter| self.occupant(*voter).is_none())
     }
 
     /// Asserts that a change is safe. This holds for every table, regardless of the peers' reports.
@@ -169,6 +208,9 @@ impl Table {
                 assert!(matches!(voters.len(), 1 | VOTERS), "one or three seats vote: {voters:?}");
                 assert!(voters.iter().all(|seat| self.occupant(*seat).is_some()), "voters are members: {self:?}");
                 assert!((voters - &self.voters).is_subset(&self.caught_up), "new voters have caught up: {self:?}");
+                let fit = voters.iter().filter_map(|seat| self.occupant(*seat)).filter(|node| self.fit.contains(node));
+                let has_quorum = fit.count() > voters.len() / 2 || planted::has(Bug::DeadVoterChosen);
+                assert!(has_quorum, "most voters are up: {self:?}");
             }
             Change::Remove(seats) => assert!(seats.is_disjoint(&self.voters), "only learners are removed: {self:?}"),
         }
@@ -176,137 +218,4 @@ impl Table {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::collection::{btree_map, btree_set};
-    use proptest::prelude::*;
-
-    use super::*;
-
-    /// Nodes 1 and so on, each with the seat of its number, in these regions.
-    fn table(regions: &[&str], voters: &[u64]) -> Table {
-        let nodes = || (1..).zip(regions);
-        Table {
-            seats: nodes().map(|(number, _)| (SeatId::new(number), NodeId::new(number))).collect(),
-            voters: voters.iter().copied().map(SeatId::new).collect(),
-            caught_up: nodes().map(|(number, _)| SeatId::new(number)).collect(),
-            members: nodes().map(|(number, region)| (NodeId::new(number), Region::parse(*region).unwrap())).collect(),
-            is_joint: false,
-            reported: BTreeMap::new(),
-        }
-    }
-
-    fn set_voters(seats: &[u64]) -> Option<Change> {
-        Some(Change::SetVoters(seats.iter().copied().map(SeatId::new).collect()))
-    }
-
-    fn any_table() -> impl Strategy<Value = Table> {
-        let (seat, node) = (|| (0..7_u64).prop_map(SeatId::new), || (0..7_u64).prop_map(NodeId::new));
-        let region = (0..3).prop_map(|number| Region::parse(format!("region-{number}")).unwrap());
-        let raft = (btree_map(seat(), node(), 0..7), btree_set(seat(), 0..5), btree_set(seat(), 0..7), any::<bool>());
-        let cluster = (btree_map(node(), region, 3..7), btree_map(node(), proptest::option::of(seat()), 0..7));
-        (raft, cluster).prop_map(|((seats, voters, caught_up, is_joint), (members, reported))| Table {
-            seats,
-            voters,
-            caught_up,
-            members,
-            is_joint,
-            reported,
-        })
-    }
-
-    proptest! {
-        #[test]
-        fn no_report_of_a_peer_leads_to_an_unsafe_change(table in any_table()) {
-            table.next_change().inspect(|change| table.check(change));
-        }
-    }
-
-    #[test]
-    #[should_panic(expected = "only learners are removed")]
-    fn the_check_finds_the_removal_of_a_voter() {
-        table(&["eu", "us", "ap"], &[1, 2, 3]).check(&Change::Remove(BTreeSet::from([SeatId::new(2)])));
-    }
-
-    #[test]
-    fn there_is_one_voter_until_the_cluster_has_three_nodes() {
-        assert_eq!(table(&["eu"], &[1]).next_change(), None);
-        assert_eq!(table(&["eu", "us"], &[1]).next_change(), None);
-        assert_eq!(table(&["eu", "us", "ap"], &[1]).next_change(), set_voters(&[1, 2, 3]));
-        assert_eq!(table(&["eu", "us", "ap"], &[1, 2, 3]).next_change(), None);
-    }
-
-    #[test]
-    fn voters_are_spread_over_as_many_regions_as_possible() {
-        assert_eq!(table(&["eu", "eu", "eu", "us", "ap"], &[1]).next_change(), set_voters(&[1, 4, 5]));
-        assert_eq!(table(&["eu", "eu", "eu", "us"], &[1, 2, 3]).next_change(), set_voters(&[1, 2, 4]));
-        assert_eq!(table(&["eu", "eu", "eu"], &[1]).next_change(), set_voters(&[1, 2, 3]));
-    }
-
-    #[test]
-    fn a_lagging_learner_is_not_promoted() {
-        let mut table = table(&["eu", "us", "ap"], &[1]);
-        table.caught_up.remove(&SeatId::new(3));
-        assert_eq!(table.next_change(), None);
-    }
-
-    #[test]
-    fn a_member_that_is_gone_is_replaced_and_then_removed() {
-        let mut table = table(&["eu", "us", "ap", "sa"], &[1, 2, 3]);
-        table.members.remove(&NodeId::new(2));
-        assert_eq!(table.next_change(), set_voters(&[1, 3, 4]));
-        table.voters = [1, 3, 4].into_iter().map(SeatId::new).collect();
-        assert_eq!(table.next_change(), Some(Change::Remove(BTreeSet::from([SeatId::new(2)]))));
-    }
-
-    #[test]
-    fn a_node_that_lost_its_disk_votes_only_with_its_new_seat() {
-        let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
-        table.seats.insert(SeatId::new(9), NodeId::new(2));
-        table.caught_up.insert(SeatId::new(9));
-        table.reported.insert(NodeId::new(2), Some(SeatId::new(9)));
-        assert_eq!(table.next_change(), set_voters(&[1, 3, 9]));
-    }
-
-    #[test]
-    fn a_voter_with_a_new_node_id_keeps_its_vote() {
-        let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
-        table.members = [1, 12, 13].map(|node| (NodeId::new(node), Region::parse("eu").unwrap())).into();
-        assert_eq!(table.next_change(), None, "they have not been asked yet");
-        table.reported.insert(NodeId::new(12), Some(SeatId::new(2)));
-        assert_eq!(table.next_change(), None);
-        table.reported.insert(NodeId::new(13), Some(SeatId::new(3)));
-        assert_eq!(table.next_change(), None);
-        table.reported.insert(NodeId::new(13), None);
-        assert_eq!(table.next_change(), set_voters(&[1]));
-    }
-
-    #[test]
-    fn voters_are_unchanged_until_the_replacement_seat_has_caught_up() {
-        let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
-        table.seats.insert(SeatId::new(9), NodeId::new(2));
-        table.reported.insert(NodeId::new(2), Some(SeatId::new(9)));
-        assert_eq!(table.next_change(), None);
-    }
-
-    #[test]
-    fn a_node_that_leaves_does_not_vote_any_more() {
-        let mut table = table(&["eu", "us", "ap", "sa"], &[1, 2, 3]);
-        table.reported.insert(NodeId::new(2), None);
-        assert_eq!(table.next_change(), set_voters(&[1, 3, 4]));
-    }
-
-    #[test]
-    fn a_change_that_was_interrupted_is_finished() {
-        let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
-        table.is_joint = true;
-        assert_eq!(table.next_change(), set_voters(&[1, 2, 3]));
-    }
-
-    #[test]
-    fn a_removed_node_does_not_cost_its_successor_the_seat() {
-        let mut table = table(&["eu", "us", "ap"], &[1, 2, 3]);
-        let (removed, successor, seat) = (NodeId::new(0), NodeId::new(3), Some(SeatId::new(3)));
-        table.reported = BTreeMap::from([(removed, seat), (successor, seat)]);
-        assert_eq!(table.next_change(), None);
-    }
-}
+mod tests;

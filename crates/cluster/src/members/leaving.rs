@@ -1,5 +1,6 @@
 //! Decommissioning: `plimsoll leave` for a running node, and `plimsoll forget` for a dead one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,9 +10,10 @@ use plimsoll_wire::peer::v1::{RosterEntry, encode_fingerprint, encode_roster};
 use thiserror::Error;
 use tokio::time::{sleep, timeout};
 
-use crate::consensus::WeakConsensus;
+use crate::consensus::{QuorumRisk, WeakConsensus, check_forget, check_leave};
 use crate::context::Context;
 use crate::members::failure_detector::input::Input;
+use crate::members::ledger_links::LedgerLinks;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::roster_sync::{EXCHANGE_TIME_MAX, store};
 
@@ -49,17 +51,24 @@ pub enum LeaveError {
     NoMember,
     #[error(transparent)]
     Write(#[from] WriteError),
+    /// The ledger could lose its quorum.
+    #[error(transparent)]
+    QuorumAtRisk(#[from] QuorumRisk),
 }
 
 /// Fences writes, hands data and vote over, and tells all peers that this node is gone.
 pub(crate) async fn leave(context: &Context, patience: Duration) -> Result<(), LeaveError> {
     let _attempt = context.lifecycle.leave_attempt.lock().await;
-    let before = context.projections.fence();
-    if before == Some(Fence::Identity) {
+    if context.projections.fence() == Some(Fence::Identity) {
         return Err(LeaveError::SharedId);
     }
     if !context.lifecycle.has_left() {
-        let rollback = Rollback { context, before };
+        if let Some(ledger) =
+            context.ledger.get().and_then(WeakConsensus::upgrade).filter(|_| context.roster.size() > 1)
+        {
+            check_leave(&ledger).await?;
+        }
+        let rollback = Rollback { context, before: context.projections.fence() };
         context.lifecycle.set_leaving(true);
         context.projections.set_fence(Some(Fence::NoMember));
         hand_over(context, patience).await?;
@@ -155,14 +164,19 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
 }
 
 /// Marks a dead member as gone, so that no node waits for it any more.
-pub(crate) async fn forget(context: &Context, node: NodeId) -> Result<(), LeaveError> {
+pub(crate) async fn forget(context: &Arc<Context>, node: NodeId) -> Result<(), LeaveError> {
     let is_alive = |peer: &Peer| peer.link.is_some() || (peer.liveness != Liveness::Down && !peer.is_replaced);
     let found = context.roster.peer(node, |peer| (peer.entry.clone(), is_alive(peer)));
-    match found {
+    let entry = match found {
         None => return Err(LeaveError::NoSuchMember(node)),
         Some((_, true)) => return Err(LeaveError::Connected(node)),
-        Some((entry, false)) => context.merge_roster([RosterEntry { gone: true, ..entry }]),
+        Some((entry, false)) => entry,
+    };
+    if !entry.gone {
+        let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
+        check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node).await?;
     }
+    context.merge_roster([RosterEntry { gone: true, ..entry }]);
     tracing::info!(peer = %node, "removed a member: it can rejoin only as a new node");
     Ok(store(context).await?)
 }

@@ -4,6 +4,7 @@
 //! the roster's connection, or a *detour* through a third member. The consensus does not see the route. So with one link down, the member
 //! beyond it still gets the log, and its writes still reach the leader.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -44,10 +45,15 @@ pub(crate) const ECHO_BYTES: usize = 9_216;
 pub(crate) const LEDGER_TO: &str = "ledger-to/";
 pub(crate) const LEDGER_FROM: &str = "ledger-from/";
 
+/// The status of a member that runs without a ledger. One that is only starting answers 503.
+pub(crate) const NO_LEDGER: StatusCode = StatusCode::NOT_FOUND;
+
 pub(crate) struct LedgerLinks {
     context: Arc<Context>,
     pool: Arc<LinkPool>,
     connecting: Mutex<JoinSet<()>>,
+    /// The members whose last answer was that they run without a ledger.
+    without_ledger: Mutex<BTreeSet<NodeId>>,
 }
 
 /// How one request travels.
@@ -61,7 +67,7 @@ struct Route {
 
 impl LedgerLinks {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, pool: Arc::default(), connecting: Mutex::default() }
+        Self { context, pool: Arc::default(), connecting: Mutex::default(), without_ledger: Mutex::default() }
     }
 
     fn route(&self, node: NodeId) -> Option<Route> {
@@ -126,6 +132,11 @@ impl LedgerLinks {
             (Err(_), Some(failed)) => next_fallback(slot, failed),
             (Err(_), None) => {}
         });
+        match &answer {
+            Ok(_) => drop(lock(&self.without_ledger).remove(&node)),
+            Err(LinkError::Status(NO_LEDGER)) => drop(lock(&self.without_ledger).insert(node)),
+            Err(_) => {}
+        }
         answer.map_err(|error| {
             tracing::debug!(peer = %node, %error, path, "a member did not answer a request about the ledger");
             if had_no_effect(&error) { Unanswered::NotHeard } else { Unanswered::Unknown }
@@ -161,7 +172,7 @@ fn next_fallback(slot: &mut Slot, failed: usize) {
 
 /// Whether the peer has no ledger, or the third member has no connection to it.
 const fn had_no_effect(error: &LinkError) -> bool {
-    matches!(error, LinkError::Status(StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_FOUND))
+    matches!(error, LinkError::Status(StatusCode::SERVICE_UNAVAILABLE | NO_LEDGER))
 }
 
 /// The third member's part of a detour. Status 503 tells the asker that the request had no effect.
@@ -172,8 +183,10 @@ pub(crate) async fn pass_on(
 ) -> Result<Vec<u8>, StatusCode> {
     let link = context.roster.link(target).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let answer = link.ask(&format!("{LEDGER_FROM}{asker}"), frame, ANSWER_TIME_MAX).await;
-    answer
-        .map_err(|error| if had_no_effect(&error) { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::BAD_GATEWAY })
+    answer.map_err(|error| match error {
+        LinkError::Status(status) if had_no_effect(&error) => status,
+        _ => StatusCode::BAD_GATEWAY,
+    })
 }
 
 impl Peers for LedgerLinks {
@@ -187,6 +200,10 @@ impl Peers for LedgerLinks {
             members.map(|member| (member.node, member.region.clone())).collect::<Vec<_>>()
         });
         here.into_iter().chain(others).collect()
+    }
+
+    fn runs_ledger(&self, node: NodeId) -> bool {
+        !lock(&self.without_ledger).contains(&node)
     }
 
     fn common_version(&self) -> u16 {

@@ -75,7 +75,12 @@ pub(crate) async fn start(
     supervisor: &mut Supervisor,
     seed: u64,
 ) -> Option<(Consensus, LedgerTasks)> {
-    let storage = platform.ledger.take().filter(|_| peers.have_ledgers())?;
+    let Some(storage) = platform.ledger.take().filter(|_| peers.have_ledgers()) else {
+        if let Peers::Members(cluster) = peers {
+            cluster.run_without_ledger();
+        }
+        return None;
+    };
     let started = try_to_start(storage, platform.writing.clone(), Arc::clone(&platform.free_bytes), peers, seed).await;
     let tasks =
         started.inspect_err(|error| tracing::error!(%error, "this node cannot take part in the ledger")).ok()?;

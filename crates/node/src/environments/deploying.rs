@@ -9,6 +9,7 @@ use plimsoll_domain::ledger::environments::{
 use plimsoll_domain::ledger::packages::{PackageId, Subject};
 use plimsoll_domain::ledger::{self, CommandId, Digest, EventBody, Expected, Key, Refusal, Row, Rows as _, Sequence};
 use plimsoll_domain::whereabouts::{CommitRef, ImageRef};
+use plimsoll_store::error::{Fence, WriteError};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1;
 use plimsoll_wire::peer::HAS_REPORTS;
@@ -21,7 +22,7 @@ use super::state::AllEnvironments;
 use super::view::Environments;
 use crate::http::error::{ApiError, invalid};
 use crate::http::ledger::Writing;
-use crate::reports::backlog::{Sender, Submitted, with_quorum};
+use crate::reports::backlog::{Attempt, KeepError, Sender, Submitted, with_quorum};
 use crate::reports::fields::{SenderTime, web_link};
 use crate::repositories::followed::{Followed, WAIT_MAX};
 
@@ -63,13 +64,18 @@ impl Deploying<'_> {
         Ok(())
     }
 
-    /// A report that may wait needs a time, also if its sender has given none.
+    /// A report that may wait needs a time, also if its sender has given none. If this node's clock is wrong, the leader gives it one.
     fn time(&self, claimed: Option<&str>) -> Result<Option<SenderTime>, ApiError> {
-        if claimed.is_none() && !self.may_wait {
+        let is_clock_wrong = self.writing.is_clock_wrong();
+        if claimed.is_none() && (!self.may_wait || is_clock_wrong) {
             return Ok(None);
         }
-        let arrival = self.environments()?.timeline(&self.name)?.next_time(self.writing.ledger.now());
-        SenderTime::parse("deployed_at", claimed, arrival).map(Some)
+        if is_clock_wrong {
+            return Err(WriteError::Fenced(Fence::Clock).into());
+        }
+        let now = self.writing.ledger.now();
+        let arrival = self.environments()?.timeline(&self.name)?.next_time(now);
+        SenderTime::parse("deployed_at", claimed, arrival, now).map(Some)
     }
 
     /// What runs, and why an image is not linked to a commit.
@@ -166,22 +172,27 @@ impl Deploying<'_> {
         };
         // During an upgrade, a report that need not wait goes in the form that all members know.
         let is_upgrading = claimed.is_none() && !ledger.members_speak(HAS_REPORTS);
+        let backlog = &self.all.reports.backlog;
         // A retry must not give a report in the backlog a later time.
-        if waiting.iter().all(|kept| kept.id != *id)
-            && let Some(by) =
-                with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed })).await?
-        {
+        let attempt = if waiting.iter().any(|kept| kept.id == *id) {
+            Attempt::NoQuorum
+        } else {
+            with_quorum(ledger, self.writing.try_to_submit(if is_upgrading { untimed } else { timed })).await?
+        };
+        let kept = match attempt {
             // In that form, a rollback looks like a repeat while the deployment before it is in the backlog.
-            if is_upgrading && self.environments()?.is_pending(&self.name)? {
-                self.all
-                    .reports
-                    .backlog
-                    .keep(ledger, ledger::Command { id: id.next(), ..command }, Sender::Job)
-                    .await?;
+            Attempt::Done(by) if is_upgrading && self.environments()?.is_pending(&self.name)? => {
+                let again = ledger::Command { id: id.next(), ..command };
+                backlog.keep_unanswered(ledger, again, Sender::Job).await.map(|_| Submitted::Recorded(by))
             }
-            return Ok(Submitted::Recorded(by));
-        }
-        Ok(self.all.reports.backlog.keep(ledger, command, Sender::Job).await?)
+            Attempt::Done(by) => Ok(Submitted::Recorded(by)),
+            Attempt::NoQuorum => backlog.keep(ledger, command, Sender::Job).await,
+            Attempt::Unanswered => backlog.keep_unanswered(ledger, command, Sender::Job).await,
+        };
+        kept.map_err(|error| match error {
+            KeepError::Submit(error) => self.writing.api_error(error),
+            error => error.into(),
+        })
     }
 
     /// The environment as the report has left it, so that a retry gets the first answer.

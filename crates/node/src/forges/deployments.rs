@@ -104,7 +104,7 @@ impl DeploymentsPoll {
         for record in running.into_iter().chain(others.into_iter().rev()).chain(deployed) {
             match recorder.deployment(followed, record, standing(followed, options, record)).await {
                 // The other environments still count.
-                Err(error @ RecordError::Name) => outcome = Err(error.into()),
+                Err(error @ (RecordError::Name | RecordError::BehindStampAhead(_))) => outcome = Err(error.into()),
                 recorded => recorded?,
             }
         }

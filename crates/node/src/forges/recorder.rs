@@ -8,12 +8,13 @@ use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::directives::{self, MergeDescription, News, PullRequestUrl};
 use plimsoll_domain::ledger::environments::{
-    self, EnvironmentUrl, Objection, Objections, Target, Timing, TooFarAhead, counts_from,
+    self, EnvironmentUrl, Objection, Objections, Target, Timeline, Timing, TooFarAhead, counts_from,
 };
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::{Action, CommitId, Label};
 use plimsoll_domain::ledger::{Actor, Command, CommandBody, CommandId, Expected};
 use plimsoll_domain::whereabouts::EnvironmentPrefix;
+use plimsoll_store::error::WriteError;
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::peer::ledger::known_since;
 use thiserror::Error;
@@ -24,7 +25,7 @@ use super::deployments::Standing;
 use super::report::{Check, Deployment, Outcome, PullRequest};
 use crate::forge_api::forge::Forge;
 use crate::reports::backlog::{Backlog, KeepError, Sender};
-use crate::reports::fields::web_link;
+use crate::reports::fields::{check_none_ahead, web_link};
 use crate::reports::is_news;
 use crate::repositories::followed::Followed;
 use crate::validation::queue_handle::QueueHandle;
@@ -53,6 +54,8 @@ pub(super) enum RecordError {
     Write(#[from] KeepError),
     #[error("a report is from the future: compare the clocks of the forge and the node")]
     Future(#[from] TooFarAhead),
+    #[error("the latest deployment of an environment has a time in the future: {0}")]
+    BehindStampAhead(WriteError),
     #[error("<repository>/<environment> of a deployment is too long for the name of an environment")]
     Name,
     #[error("the id of a report must be at most {ID_MAX}")]
@@ -199,7 +202,14 @@ impl<'a> Recorder<'a> {
             (Standing::Deployment, Outcome::Succeeded) => {
                 let url = url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok());
                 let (target, timing) = (Target::Commit(subject), Some(timing));
+                let timeline = Timeline::of(&self.ledger.ledger().tenant(self.tenant), &name)?;
                 let deploy = environments::Command::Deploy { name, target, url, expected: Expected::Unsaid, timing };
+                let now = self.ledger.now();
+                if let Err(ahead) = check_none_ahead(timeline.next_time(now), now)
+                    && is_news(self.ledger, &self.command(self.ledger.draw_command_id(), deploy.clone().into()))
+                {
+                    return Err(RecordError::BehindStampAhead(ahead));
+                }
                 return Ok(self.submit_news(deploy.into()).await?);
             }
             // After any other failure, the earlier deployment runs on.

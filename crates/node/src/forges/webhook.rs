@@ -261,6 +261,7 @@ impl From<RecordError> for ApiError {
         match error {
             RecordError::Read(error) => error.into(),
             RecordError::Write(error) => error.into(),
+            RecordError::BehindStampAhead(error) => error.into(),
             RecordError::Future(_) | RecordError::Name | RecordError::Id => {
                 Self::new(Kind::InvalidField, error.to_string())
             }

@@ -18,6 +18,7 @@ use super::access::{Access, Caller};
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
+use super::handing_on::BehindMark;
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;
@@ -43,6 +44,9 @@ pub(crate) struct Inner {
     pub(crate) ledger: Option<Consensus>,
     /// Whether the data directory belongs to a cluster, but the node was started without `peer_listen`.
     pub(crate) lacks_peer_port: bool,
+    /// Whether the ledger in its data directory could not be opened or started.
+    pub(crate) has_lost_ledger: bool,
+    pub(crate) behind_mark: BehindMark,
     /// Whether the data directory was restored for a drill.
     pub(crate) is_drill: bool,
     pub(crate) access: Access,
@@ -191,6 +195,8 @@ mod fixture {
                 rate_limits: RateLimits::new(None),
                 health: Arc::default(),
                 runs_only_projections: false,
+                has_lost_ledger: false,
+                behind_mark: BehindMark::default(),
                 metrics: Metrics::new([]),
                 draining: AtomicBool::default(),
                 log_lines_lost: Arc::new(|| 0),

@@ -50,8 +50,8 @@ problems! {
     OfCursor: NoSuchRoute, NotProjected, InvalidField, PositionGone, NotYetReplicated;
     OfArtifact: NoSuchRoute, NotProjected, InvalidField;
     OfCluster: NoSuchRoute;
-    OfLeaving: NoSuchRoute, NoSuchMember, MemberConnected, UnderReplicated;
-    OfForgetting: NoSuchRoute, NoSuchMember, MemberConnected, InvalidField;
+    OfLeaving: NoSuchRoute, NoSuchMember, MemberConnected, QuorumAtRisk, UnderReplicated;
+    OfForgetting: NoSuchRoute, NoSuchMember, MemberConnected, QuorumAtRisk, InvalidField;
     OfClientProgram: NotFound;
     OfBackup: NotFound, PositionGone, LedgerNotFormed, NoMajority, ProductUnavailable;
     OfBackupReport with JSON_BODY: DiskFull, ProductUnavailable;

@@ -10,6 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, header};
 use plimsoll_cluster::consensus::{Consensus, LedgerState, SubmitError};
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::ledger::{self, Actor, Command, CommandBody, CommandId, Epochs, Sequence, Version, epochs};
+use plimsoll_store::error::Fence;
 use plimsoll_store::ledger::{LedgerDisk, LedgerError};
 use plimsoll_wire::problem::Kind;
 use serde::de::DeserializeOwned;
@@ -51,7 +52,7 @@ pub(crate) fn disk_hangs() -> ApiError {
     ApiError::new(Kind::StorageFailed, "the disk of the ledger hangs on this node").retry_after(STORE_RETRY)
 }
 
-fn disk_is_full() -> ApiError {
+pub(super) fn disk_is_full() -> ApiError {
     let detail = "the disk of this node is full, so it cannot follow the ledger: ask another node";
     ApiError::new(Kind::NoMajority, detail).retry_after(STORE_RETRY)
 }
@@ -100,6 +101,9 @@ impl Reading {
     pub(crate) async fn begin(app: &App, headers: &HeaderMap) -> Result<Self, ApiError> {
         let caller = app.authorize(headers, Scope::Read)?;
         let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
+        if ledger.reads_may_go_back() && !LedgerDisk::has_room_on(&app.free_bytes) {
+            return Err(disk_is_full());
+        }
         let has_caught_up = match ledger.prepare_read(wants_latest).await {
             Err(SubmitError::NoMajority) if ledger.disk_hangs() => return Err(disk_hangs()),
             Err(SubmitError::NoMajority) if !LedgerDisk::has_room_on(&app.free_bytes) => return Err(disk_is_full()),
@@ -242,6 +246,11 @@ impl Writing {
         if text.is_empty() { Ok(T::default()) } else { from_json(&text) }
     }
 
+    /// Whether this node's clock differs from those of the other members.
+    pub(crate) fn is_clock_wrong(&self) -> bool {
+        self.app.projections.fence() == Some(Fence::Clock)
+    }
+
     /// Submits the request's command. Returns the event that answers it.
     pub(crate) async fn submit(&self, body: impl Into<CommandBody>) -> Result<Sequence, ApiError> {
         self.try_to_submit(body).await.map_err(|error| self.api_error(error))
@@ -270,6 +279,18 @@ impl Writing {
         let is_unknown = error == SubmitError::OutcomeUnknown;
         let api_error = ApiError::from(error);
         if is_unknown { api_error.header(IDEMPOTENCY_KEY.clone(), command_id_text(&self.id)) } else { api_error }
+    }
+
+    /// Submits a further command of a request whose first is stored. An error must no longer say that nothing was.
+    pub(crate) async fn submit_next(&self, id: CommandId, body: impl Into<CommandBody>) -> Result<Sequence, ApiError> {
+        self.submit_as(id, body).await.map_err(|error| match error {
+            SubmitError::Refused(refusal) => {
+                let mut error = ApiError::from(refusal);
+                error.problem.detail.push_str(". An earlier part of this request is stored");
+                error
+            }
+            _ => self.api_error(SubmitError::OutcomeUnknown),
+        })
     }
 
     /// Submits a command under its own id, for a request that makes several.

@@ -21,6 +21,8 @@ use super::response::json;
 use crate::http::app::App;
 use crate::http::mounted::Mounted;
 
+const NO_LEDGER: &str = "this node cannot take part in the ledger: see its log";
+
 /// Whether a path is a probe, or the page of metrics.
 pub(crate) fn is_probe(path: &str) -> bool {
     matches!(path, "/healthz" | "/readyz" | "/startupz" | "/metrics")
@@ -119,7 +121,7 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
             None => ledger.rollout_obstacle().await,
         },
         None if app.runs_only_projections => None,
-        None => Some("this node cannot take part in the ledger: see its log".to_owned()),
+        None => Some(NO_LEDGER.to_owned()),
     }
 }
 
@@ -179,7 +181,7 @@ fn is_disk_full(app: &App) -> bool {
 
 /// Why this node has no part in the ledger any more, if it had one.
 fn ledger_trouble(app: &App) -> Option<String> {
-    let ledger = app.ledger.as_ref()?;
+    let Some(ledger) = &app.ledger else { return app.has_lost_ledger.then(|| NO_LEDGER.to_owned()) };
     if ledger.disk_hangs() {
         return Some("the disk of the ledger hangs".to_owned());
     }
@@ -213,15 +215,21 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
 
 fn disk_trouble(app: &App) -> Option<String> {
     if handing_on::is_needed(app) {
-        return Some("the disk is full: this node's ledger is stale, and other members take its writes".to_owned());
+        return Some("the disk is full: other members take this node's writes to the ledger, and it refuses reads of the ledger after the first".to_owned());
     }
     is_disk_full(app).then(|| "the disk is full".to_owned())
 }
 
 fn stamps_ahead(app: &App) -> Option<String> {
-    app.projections.fence().filter(|fence| *fence == Fence::Ahead)?;
+    let refused = match app.projections.fence() {
+        Some(Fence::Ahead) => "posts are refused",
+        None if app.projections.stamps_ahead(app.clock.time()).is_some() => "posts with occurred_at may be refused",
+        _ => return None,
+    };
     let latest = app.projections.latest_time().ok()?;
-    Some(format!("the clock was ahead: posts are refused until {latest}, the time of the latest stamp"))
+    Some(format!(
+        "the clock was ahead: {refused} until {latest}, the time of the latest stamp. A backup and a restore give new stamps"
+    ))
 }
 
 fn clock_trouble(app: &App) -> Option<String> {

@@ -61,7 +61,7 @@ pub(crate) enum Submitted {
     Kept,
 }
 
-/// A report is neither recorded nor kept. It may be sent again.
+/// A report is not kept, and not known to be recorded. It may be sent again.
 #[derive(Debug, Error)]
 pub(crate) enum KeepError {
     #[error(transparent)]
@@ -88,9 +88,20 @@ impl Backlog {
         sender: Sender,
     ) -> Result<Submitted, KeepError> {
         match with_quorum(ledger, ledger.submit(command.clone())).await? {
-            Some(by) => Ok(Submitted::Recorded(by)),
-            None => self.keep(ledger, command, sender).await,
+            Attempt::Done(by) => Ok(Submitted::Recorded(by)),
+            Attempt::NoQuorum => self.keep(ledger, command, sender).await,
+            Attempt::Unanswered => self.keep_unanswered(ledger, command, sender).await,
         }
+    }
+
+    /// Keeps a report of which an attempt may still take effect. So an error cannot say that nothing was stored.
+    pub(crate) async fn keep_unanswered(
+        &self,
+        ledger: &Consensus,
+        command: Command,
+        sender: Sender,
+    ) -> Result<Submitted, KeepError> {
+        self.keep(ledger, command, sender).await.map_err(|_| SubmitError::OutcomeUnknown.into())
     }
 
     /// Returns once the report is on the disk. It is refused if the local replica would refuse it.
@@ -195,17 +206,27 @@ impl Backlog {
     }
 }
 
-/// Runs a call that needs a quorum. `None` if there is none at the moment: a command may then still take effect.
+/// What has come of a call that needs a quorum.
+pub(crate) enum Attempt<Value> {
+    Done(Value),
+    /// It has had no effect.
+    NoQuorum,
+    /// A command may still take effect.
+    Unanswered,
+}
+
+/// Runs a call that needs a quorum, and waits only briefly for one.
 pub(crate) async fn with_quorum<Value>(
     ledger: &Consensus,
     call: impl Future<Output = Result<Value, SubmitError>>,
-) -> Result<Option<Value>, SubmitError> {
+) -> Result<Attempt<Value>, SubmitError> {
     if ledger.state() == LedgerState::NoMajority {
-        return Ok(None);
+        return Ok(Attempt::NoQuorum);
     }
     match timeout(QUORUM_WAIT, call).await {
-        Err(_) | Ok(Err(SubmitError::NoMajority | SubmitError::OutcomeUnknown)) => Ok(None),
-        Ok(outcome) => outcome.map(Some),
+        Ok(Err(SubmitError::NoMajority)) => Ok(Attempt::NoQuorum),
+        Err(_) | Ok(Err(SubmitError::OutcomeUnknown)) => Ok(Attempt::Unanswered),
+        Ok(outcome) => outcome.map(Attempt::Done),
     }
 }
 

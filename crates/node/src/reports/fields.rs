@@ -1,9 +1,21 @@
 //! The fields that reports of deployments and of verdicts both have.
 
+use std::time::Duration;
+
 use plimsoll_domain::ledger::environments::counts_from;
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::error::{Fence, WriteError};
 
 use crate::http::error::{ApiError, invalid};
+
+/// How far a known report may lie in the future because the clocks of two members differ.
+const SKEW_MAX: Duration = Duration::from_secs(5);
+
+/// Refuses a report with its sender's time while an earlier one, from a clock that was ahead, lies in the future. It would count as the
+/// older of the two. `arrival` is the time after all known reports.
+pub(crate) fn check_none_ahead(arrival: UnixNanos, now: UnixNanos) -> Result<(), WriteError> {
+    if arrival.since(now) > SKEW_MAX { Err(WriteError::Fenced(Fence::Ahead)) } else { Ok(()) }
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SenderTime {
@@ -14,9 +26,12 @@ pub(crate) struct SenderTime {
 }
 
 impl SenderTime {
-    pub(crate) fn parse(field: &str, text: Option<&str>, arrival: UnixNanos) -> Result<Self, ApiError> {
+    pub(crate) fn parse(field: &str, text: Option<&str>, arrival: UnixNanos, now: UnixNanos) -> Result<Self, ApiError> {
         let rule = "must be a time of RFC 3339 with its zone, such as 2026-12-24T18:30:00Z";
         let claimed = text.map(|text| time(text).ok_or_else(|| invalid(field, rule))).transpose()?;
+        if claimed.is_some() {
+            check_none_ahead(arrival, now)?;
+        }
         let at = counts_from(claimed.unwrap_or(arrival), arrival).map_err(|rule| invalid(field, rule))?;
         Ok(Self { at, claimed })
     }

@@ -1,6 +1,6 @@
 //! The queue of the ledger's writer, with group commit: one sync covers all waiting jobs.
 //!
-//! A leader may write entries of the log *ahead* of their sync, so that it sends them while its own disk is at work. Nothing is applied
+//! Entries of the log are written *ahead* of their sync, so that a leader sends them while its own disk is at work. Nothing is applied
 //! before all that was written ahead is synced.
 //!
 //! After a failure nothing more is written: the state of the disk is unknown until the copy is reopened, and an acknowledged vote or

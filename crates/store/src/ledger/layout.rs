@@ -2,7 +2,7 @@
 //!
 //! | table | key | value |
 //! |---|---|---|
-//! | `LedgerMeta` | `format`, `seat`, `ballot`, `applied`, `purged`, `ahead`, `former`, `clearing` | a record each |
+//! | `LedgerMeta` | `format`, `seat`, `ballot`, `applied`, `purged`, `ahead`, `former`, `clearing`, `witnessed` seat | a record each |
 //! | `LedgerLog` | index | an entry of the log |
 //! | `LedgerEvent` | tenant 0 sequence | an event |
 //! | `LedgerState` | tenant 0 kind name | a row of the state |
@@ -10,7 +10,7 @@
 //!
 //! Numbers are big-endian, so that keys are in their order. No name has a zero byte.
 
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{SeatId, TenantId};
 use plimsoll_domain::ledger::directives::DirectiveId;
 use plimsoll_domain::ledger::environments::{EnvironmentName, ReportId};
 use plimsoll_domain::ledger::packages::{Facet, PackageId, UploadId};
@@ -34,6 +34,14 @@ pub(super) const AHEAD: &[u8] = b"ahead";
 pub(super) const FORMER: &[u8] = b"former";
 /// Present while the copy is being cleared.
 pub(super) const CLEARING: &[u8] = b"clearing";
+
+/// Begins the keys of [`witnessed`].
+pub(super) const WITNESSED: &[u8] = b"witnessed";
+
+/// Up to which entry another seat was seen to have the committed log.
+pub(super) fn witnessed(seat: SeatId) -> Vec<u8> {
+    [WITNESSED, &seat.number().to_be_bytes()].concat()
+}
 
 const TALLY: u8 = 0;
 const ANSWER: u8 = 1;

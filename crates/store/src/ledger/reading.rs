@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::id::{SeatId, TenantId};
 use plimsoll_domain::ledger::{Digest, Row, Rows as _, Sequence, StreamHead, Text, rows};
 use plimsoll_wire::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, StoredApplied, StoredSeat, TextPart, decode_applied,
@@ -98,6 +98,11 @@ impl Ledger {
     pub fn shown_up_to(&self) -> Result<u64, LedgerError> {
         let last = self.log_ends()?.last.map_or(0, |last| last.index);
         Ok(last.max(self.meta(layout::AHEAD, v1::decode_number)?.unwrap_or_default()))
+    }
+
+    /// Up to which entry another seat was seen to have the committed log, or 0.
+    pub fn witnessed(&self, seat: SeatId) -> Result<u64, LedgerError> {
+        Ok(self.meta(&layout::witnessed(seat), v1::decode_number)?.unwrap_or_default())
     }
 
     pub fn log_ends(&self) -> Result<LogEnds, LedgerError> {

@@ -26,6 +26,12 @@ impl LedgerWriter {
         if let Some(node) = node.filter(|_| voted_alone) {
             return self.begin_again(anew, seat, node);
         }
+        self.replace_seat(seat)
+    }
+
+    /// Takes another seat in the same ledger, durably. It keeps what is applied, and has no vote until a leader gives it one.
+    pub fn replace_seat(&mut self, seat: SeatId) -> Result<(), LedgerError> {
+        let Some(before) = self.ledger.seat()? else { return Ok(()) };
         let mut batch = self.without_log()?;
         batch.put(Table::LedgerMeta, layout::SEAT.to_vec(), encode_seat(&StoredSeat { seat, ..before }));
         match self.applied.place {
@@ -96,6 +102,7 @@ impl LedgerWriter {
         for table in [Table::LedgerLog, Table::LedgerEvent, Table::LedgerState, Table::LedgerText] {
             self.remove(table, &KeyRange::prefix(&[]), Direction::Forward)?;
         }
+        self.remove(Table::LedgerMeta, &KeyRange::prefix(layout::WITNESSED), Direction::Forward)?;
         let mut batch = Batch::default();
         for key in [layout::BALLOT, layout::PURGED, layout::APPLIED, layout::AHEAD, layout::FORMER, layout::CLEARING] {
             batch.remove(Table::LedgerMeta, key.to_vec());

@@ -89,6 +89,14 @@ impl LedgerWriter {
         self.commit(batch)
     }
 
+    /// Notes up to which entry another seat has the committed log. A lower index than the noted one changes nothing.
+    pub fn note_witnessed(&mut self, seat: SeatId, up_to: u64) -> Result<(), LedgerError> {
+        let up_to = up_to.max(self.ledger.witnessed(seat)?);
+        let mut batch = Batch::default();
+        batch.put(Table::LedgerMeta, layout::witnessed(seat), v1::encode_number(up_to));
+        self.commit(batch)
+    }
+
     pub fn append(&mut self, entries: &[LogEntry]) -> Result<(), LedgerError> {
         let mut batch = Batch::default();
         for entry in entries {

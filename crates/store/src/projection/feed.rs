@@ -97,12 +97,15 @@ impl Projections {
     pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
         let Interest { tenant, prefix, seen } = interest;
         let mut latest: BTreeMap<ArtifactId, u64> = BTreeMap::new();
-        let mut reached = after.sequence;
+        let (mut reached, mut owner) = (after.sequence, tenant.clone());
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
+            if planted::has(Bug::TenantLeftOut) {
+                owner = v1::decode_fact_tenant(fact)?;
+            }
             let (first, last) = v1::decode_fact_stamps(fact)?;
             let is_seen = seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
-            if !is_seen && (v1::decode_fact_tenant(fact)? == *tenant || planted::has(Bug::TenantLeftOut)) {
+            if !is_seen && v1::decode_fact_tenant(fact)? == owner {
                 let artifact = v1::decode_fact(fact)?.fact.artifact().clone();
                 // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
                 let losers =
@@ -115,7 +118,7 @@ impl Projections {
         if !followed.whole {
             self.synced().await?;
         }
-        let artifacts = self.present_states(tenant, latest).await?;
+        let artifacts = self.present_states(&owner, latest).await?;
         let next = self.position_at(followed.ended_at.unwrap_or(reached));
         Ok(Changes { artifacts, next, has_gap: !followed.whole })
     }

@@ -47,18 +47,11 @@ async fn commits_without_elections(nodes: &[Node]) {
     assert_eq!(terms(), before);
 }
 
-/// The leader first, and then the others.
-async fn by_role(net: &Net) -> Vec<Node> {
-    let mut nodes = net.three().await;
-    nodes.sort_by_key(|node| !node.leads());
-    nodes
-}
-
 #[tokio::test(start_paused = true)]
 async fn with_one_voter_down_the_ledger_commits_whichever_disks_take_three_seconds() {
     for fast in [None, Some(0), Some(1)] {
         let net = Net::default();
-        let mut nodes = by_role(&net).await;
+        let mut nodes = net.by_role().await;
         nodes.pop().unwrap().crash(&net).await;
         net.0.lock().unwrap().fast = fast.map(|at: usize| nodes[at].id).into_iter().collect();
         net.0.lock().unwrap().slowness = SLOW_SYNC;
@@ -78,7 +71,7 @@ async fn three_voters_with_slow_disks_keep_their_leader() {
 async fn two_voters_elect_a_leader_in_one_term_whichever_disks_take_three_seconds() {
     for fast in [None, Some(1), Some(2)] {
         let net = Net::default();
-        let mut nodes = by_role(&net).await;
+        let mut nodes = net.by_role().await;
         net.0.lock().unwrap().fast = fast.map(|at: usize| nodes[at].id).into_iter().collect();
         net.0.lock().unwrap().slowness = SLOW_SYNC;
         let term = nodes[0].term();
@@ -94,7 +87,7 @@ async fn two_voters_elect_a_leader_in_one_term_whichever_disks_take_three_second
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_alone_is_slow_is_replaced() {
     let net = Net::default();
-    let nodes = by_role(&net).await;
+    let nodes = net.by_role().await;
     net.0.lock().unwrap().fast = [nodes[1].id, nodes[2].id].into();
     net.0.lock().unwrap().slowness = SLOW_SYNC;
     nodes[1].put("slow", "text").await.unwrap();
@@ -104,7 +97,7 @@ async fn a_leader_whose_disk_alone_is_slow_is_replaced() {
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_entries_do_not_commit_steps_down_although_its_heartbeats_pass() {
     let net = Net::default();
-    let nodes = by_role(&net).await;
+    let nodes = net.by_role().await;
     net.0.lock().unwrap().losing_entries = Some(nodes[0].id);
     let begun = Instant::now();
     while let Err(error) = nodes[1].put_with(Some("lost"), "lost", "text", Expected::Unsaid).await {

@@ -93,3 +93,30 @@ async fn a_node_that_stops_does_not_agree_to_a_second_ledger() {
     let answer = node.consensus.answer(NodeId::new(2), Question::Accept(LedgerId::new(7))).await.unwrap();
     assert_eq!(answer, Answer::No);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_inside_openraft_closes_the_ledger_on_that_node_only() {
+    for struck in [0, 1] {
+        let net = Net::default();
+        let mut nodes = net.by_role().await;
+        let failed = nodes.remove(struck);
+        let seat = failed.consensus.shared.seat.get().unwrap();
+        seat.raft.external_request(|_| panic!("on purpose")).await.unwrap();
+        until("it says so", || failed.state() == LedgerState::Failed).await;
+        assert_eq!(failed.put("spec", "text").await, Err(SubmitError::Unavailable(LedgerState::Failed)));
+        assert_eq!(check_leave(&failed.consensus).await, Err(QuorumRisk::Closed));
+        nodes[1].put("spec", "text").await.unwrap();
+        agree(&nodes).await;
+    }
+}
+
+/// The core does not notice when its state machine has died.
+#[tokio::test(start_paused = true)]
+async fn so_does_a_panic_in_one_of_its_other_tasks() {
+    let net = Net::default();
+    let nodes = net.by_role().await;
+    let seat = nodes[0].consensus.shared.seat.get().unwrap();
+    seat.raft.external_state_machine_request(|_| Box::pin(async { panic!("on purpose") })).await.unwrap();
+    until("it says so", || nodes[0].state() == LedgerState::Failed).await;
+    nodes[1].put("spec", "text").await.unwrap();
+}

@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
 use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::consensus::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::NotHex;
@@ -142,6 +143,9 @@ pub(super) async fn post_leave(
                       This node has not left";
         return Err(ApiError::new(Kind::UnderReplicated, detail));
     }
+    if app.has_lost_ledger {
+        return Err(failed(LeaveError::QuorumAtRisk(QuorumRisk::Closed)));
+    }
     let _empty = overview.reports.backlog.hold_empty().await.map_err(|reports| {
         let detail = format!(
             "its backlog has reports that the ledger lacks ({reports}): see `plimsoll status`. This node has not left"
@@ -211,6 +215,7 @@ fn failed(error: LeaveError) -> ApiError {
         }
         LeaveError::NoSuchMember(_) | LeaveError::NoMember => ApiError::new(Kind::NoSuchMember, detail),
         LeaveError::Connected(_) | LeaveError::SharedId => ApiError::new(Kind::MemberConnected, detail),
+        LeaveError::QuorumAtRisk(_) => ApiError::new(Kind::QuorumAtRisk, detail),
         LeaveError::Write(error) => error.into(),
     }
 }

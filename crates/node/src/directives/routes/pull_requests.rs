@@ -6,6 +6,7 @@ use plimsoll_cluster::consensus::SubmitError;
 use plimsoll_domain::ledger::directives::{Command, PullRequestState, PullRequestUrl, Report};
 use plimsoll_domain::ledger::validation::CommitId;
 use plimsoll_wire::http::v1::PutPullRequestState;
+use plimsoll_wire::peer::HAS_ENVIRONMENTS;
 use plimsoll_wire::problem::Kind;
 
 use crate::http::documented_problems::OfLedgerWrite;
@@ -37,6 +38,9 @@ pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request
         pr_state: state.name().to_owned(),
         merge_commit: merge_commit.as_ref().map(ToString::to_string),
     };
+    if merge_commit.is_some() && !writing.ledger.members_speak(HAS_ENVIRONMENTS) {
+        return Err(SubmitError::UpgradeNeeded.into());
+    }
     let told = Report { url: url.clone(), state, updated_at: None, repository: None };
     match writing.try_to_submit(Command::RecordPullRequest(told)).await {
         // Older versions know only pull requests that a directive has named.
@@ -50,8 +54,7 @@ pub(super) async fn put_state(mut writing: Writing, _: NoQuery, request: Request
         outcome => outcome.map_err(|error| writing.api_error(error))?,
     };
     if let Some(commit) = merge_commit {
-        let recorded = writing.submit_as(writing.id.next(), Command::RecordMerge { url, commit }).await;
-        recorded.map_err(|error| writing.api_error(error))?;
+        writing.submit_next(writing.id.next(), Command::RecordMerge { url, commit }).await?;
     }
     Ok(json(&known))
 }

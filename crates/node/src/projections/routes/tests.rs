@@ -90,6 +90,8 @@ impl Node {
             rate_limits: RateLimits::new(rate),
             health: Arc::default(),
             runs_only_projections: false,
+            has_lost_ledger: false,
+            behind_mark: crate::http::handing_on::BehindMark::default(),
             metrics: Metrics::new([]),
             stopping,
             free_bytes,

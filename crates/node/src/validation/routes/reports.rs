@@ -66,7 +66,7 @@ pub(super) async fn post_report(
     let known = queue.read(|state| state.checks(&commit)).await?.unwrap_or_default().results;
     let arrival =
         known.iter().map(|result| result.at.after(Duration::from_nanos(1))).fold(writing.ledger.now(), Ord::max);
-    let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival)?.at;
+    let at = SenderTime::parse("finished_at", report.finished_at.as_deref(), arrival, writing.ledger.now())?.at;
     // Of two red reports with one time, the second counts if it brings results.
     let tied = known.iter().find(|known| known.is_whole_verdict() && known.at == at);
     let id = tied.filter(|_| colour == Colour::Red && report.results.is_some()).map_or(0, |tied| tied.id + 1);
@@ -83,7 +83,12 @@ pub(super) async fn post_report(
         }
     }
     let required = queue.settings.checks.clone();
-    writing.submit(queue.command(Action::Report { commit: commit.clone(), result, required })).await?;
+    let verdict = queue.command(Action::Report { commit: commit.clone(), result, required });
+    if report.results.is_some() && warning.is_none() {
+        writing.submit_next(writing.id.clone(), verdict).await?;
+    } else {
+        writing.submit(verdict).await?;
+    }
     let queue_path = uri.path().strip_suffix("/requests").unwrap_or_default();
     let why = queue.read_verdicts(None, |verdicts| views::why(verdicts, &commit, queue_path)).await?;
     Ok(json(&v1::ValidationWhy { warning, ..why }))

@@ -103,6 +103,18 @@ pub enum Question {
     Tenants(#[serde(with = "compact")] LedgerId),
     /// A call about the lease on an attempt. For the leader.
     Lease(#[serde(with = "compact")] LedgerId, #[serde(with = "compact")] Mark, LeaseCall),
+    /// Asks whether the node is fit to lead this ledger.
+    MayLead(#[serde(with = "compact")] LedgerId),
+    /// The leader asks its successor to start an election at once: Raft's `TimeoutNow`.
+    HandOver {
+        to: StoredSeat,
+        /// The leader and its term.
+        ballot: Ballot,
+        /// The end of the leader's log, which the successor must have first.
+        last: Option<LogPlace>,
+    },
+    /// Tells a seat that it lacks entries which it had stored: its disk was put back to an older copy.
+    RolledBack(StoredSeat),
 }
 
 /// A call about a worker's lease. The caller has checked the client's right to it.

@@ -103,7 +103,7 @@ pub(in crate::packages::routes) async fn complete_upload(
     let packages::Event::FileIngested(file) = event_of(&writing, by)? else { return Err(not_found("file")) };
     let expires_at = writing.ledger.kept_from().after(WAITING_MAX);
     let end = UploadCommand::End { upload: id, file: Some(file.id()), expires_at };
-    writing.submit_as(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
+    writing.submit_next(writing.ledger.draw_command_id(), Command::Upload(end)).await?;
     packages.upload_joins.forget(&writing.tenant, id);
     drop_parts(&writing, id).await?;
     Ok((StatusCode::CREATED, json(&shown(&file))).into_response())
