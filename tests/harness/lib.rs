@@ -13,6 +13,7 @@ pub mod hosts;
 pub mod issuer;
 pub mod machine;
 pub mod node;
+pub mod registers;
 mod slow_network;
 pub mod trace;
 pub mod trunk;

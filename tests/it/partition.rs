@@ -7,7 +7,9 @@
 mod answers;
 mod backups;
 mod builds;
+mod clock_ahead;
 mod clocks;
+mod contention;
 mod cuts;
 mod degraded;
 mod disks;
@@ -26,6 +28,7 @@ mod pushes;
 mod regions;
 mod reports;
 mod sizes;
+mod slips;
 mod strangers;
 mod upgrade;
 mod uploads;

@@ -13,6 +13,7 @@ use plimsoll_tests::node::Client;
 use serde_json::Value;
 
 use super::builds::Builds;
+use super::contention::Contention;
 use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
 use super::load::{Load, PAUSE, paced, under_load};
 use super::pushes::{self, Pushes};
@@ -157,10 +158,10 @@ fn both_planes_keep_working_under_rolling_faults() {
     form(&cluster);
 
     let (written, pushes) = (Written::at_intervals(paced(PAUSE)), Pushes::default());
-    let history = History::default();
+    let (history, contention) = (History::default(), Contention::default());
     let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
     let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
-    let with_posts = || under_load(&cluster, &history, "load", strike);
+    let with_posts = || contention.meanwhile(&cluster, || under_load(&cluster, &history, "load", strike));
     let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_posts));
     let with_backups = || backups = backups::meanwhile(&cluster, with_ledger);
     let pull_requests = builds.meanwhile(&cluster, || reports.meanwhile(&cluster, &builds.trunk, with_backups));
@@ -169,6 +170,7 @@ fn both_planes_keep_working_under_rolling_faults() {
     println!("{faults} faults, {facts} facts, {events} events, {pull_requests} pushes, {backups} backups");
     comes_to_rest(&cluster, &history);
     written.check(&cluster);
+    println!("{} requests to registers are linearizable", contention.check());
     pushes.check(&cluster);
     builds.check(&cluster);
     println!("{} reports", reports.check(&cluster));

@@ -2,16 +2,44 @@
 //!
 //! Without that variable both versions are today's, so it only tests a rolling restart.
 
+use std::path::Path;
+use std::process::Command;
+
+use plimsoll_tests::cluster::Cluster;
 use plimsoll_tests::history::History;
 use plimsoll_tests::node::{binary, old_binary};
 use plimsoll_tests::trunk::QUEUE;
 
 use super::builds::Builds;
-use super::ledger::{Written, all_vote, form};
+use super::ledger::{Written, all_vote, form, leader};
 use super::load::{Load, PAUSE, under_load};
 use super::pushes::{self, Pushes};
 use super::{cluster, comes_to_rest};
 use crate::order::on_day;
+
+/// Each of the two others wins about half of them.
+const ELECTIONS_MAX: usize = 30;
+
+/// The releases before 0.1.5 all report 0.1.0.
+fn knows_no_times(program: &Path) -> bool {
+    let version = Command::new(program).arg("--version").output().unwrap().stdout;
+    String::from_utf8_lossy(&version).contains(" 0.1.0")
+}
+
+/// Restarts one leader after another, until one is wanted.
+fn elect(cluster: &Cluster, is_wanted: impl Fn(u8) -> bool, start: impl Fn(u8)) {
+    for _ in 0..ELECTIONS_MAX {
+        all_vote(cluster);
+        let former = leader(cluster);
+        if is_wanted(former) {
+            return;
+        }
+        cluster.stop(former);
+        leader(cluster);
+        start(former);
+    }
+    panic!("the wanted node was not elected");
+}
 
 #[test]
 fn replacing_the_program_node_by_node_loses_nothing() {
@@ -39,7 +67,7 @@ fn replacing_the_program_node_by_node_loses_nothing() {
         for &(number, is_rollback) in steps {
             all_vote(&cluster);
             serves(load);
-            if number == 3 && old != binary() {
+            if number == 3 && knows_no_times(&old) {
                 assert_eq!(cluster.post(2, &timed).problem(), "upgrade-needed");
             }
             cluster.stop(number);
@@ -49,7 +77,19 @@ fn replacing_the_program_node_by_node_loses_nothing() {
             if has_stopped_todays {
                 all_vote(&cluster);
             }
-            if is_rollback { start_old(number) } else { cluster.start(number) }
+            if is_rollback {
+                start_old(number);
+            } else {
+                cluster.start(number);
+            }
+            // Now only node 2 has today's program. The lead goes from the old one to it, and back.
+            if is_rollback {
+                let start_again = |number| if number == 2 { cluster.start(number) } else { start_old(number) };
+                for wants_todays in [false, true, false] {
+                    elect(&cluster, |leader| (leader == 2) == wants_todays, start_again);
+                    serves(load);
+                }
+            }
         }
         all_vote(&cluster);
         serves(load);
