@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::faults::{Event, draw};
+use crate::faults::{Event, Fault, draw};
 use crate::scenario::Scenario;
 
 /// A scenario with the faults of one seed.
@@ -20,6 +20,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Whether a node is started on an old copy of its ledger.
+    pub(crate) fn has_rollback(&self) -> bool {
+        self.faults.iter().any(|event| matches!(event.fault, Fault::RollBack(_)))
+    }
+
     /// The plan of a seed.
     #[must_use]
     pub fn drawn(seed: u64, scenario: &Arc<Scenario>) -> Self {

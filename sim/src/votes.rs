@@ -1,6 +1,6 @@
-//! The votes of the ledger's seats, as nodes say in their logs.
+//! The votes of the ledger's seats, and the seats that were given up as rolled back, as nodes say in their logs.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 
 use tracing::field::{Field, Visit};
@@ -22,7 +22,11 @@ pub struct Vote {
 
 thread_local! {
     static VOTES: RefCell<Vec<Vote>> = const { RefCell::new(Vec::new()) };
+    static ROLLED_BACK: Cell<usize> = const { Cell::new(0) };
 }
+
+/// The module whose only warning is that a node gives up a rolled-back seat.
+const ROLLBACK: &str = "plimsoll_cluster::consensus::rollback";
 
 /// Writes votes down.
 struct Counter;
@@ -32,11 +36,15 @@ pub(crate) fn counter<S>() -> impl Layer<S>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
-    Counter.with_filter(Targets::new().with_target("plimsoll_cluster::consensus::log_store", LevelFilter::DEBUG))
+    let votes = Targets::new().with_target("plimsoll_cluster::consensus::log_store", LevelFilter::DEBUG);
+    Counter.with_filter(votes.with_target(ROLLBACK, LevelFilter::WARN))
 }
 
 impl<S: Subscriber> Layer<S> for Counter {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        if event.metadata().target() == ROLLBACK {
+            return ROLLED_BACK.set(ROLLED_BACK.get() + 1);
+        }
         let mut vote = Vote::default();
         event.record(&mut vote);
         if !vote.seat.is_empty() {
@@ -72,9 +80,15 @@ pub(crate) fn forget_all() {
     VOTES.take();
 }
 
+/// How often a node was told that it has lost entries of its log, in the last run on this thread.
+pub(crate) fn rolled_back_seats() -> usize {
+    ROLLED_BACK.get()
+}
+
 /// Runs something on this thread, and returns with it all votes of it.
 pub(crate) fn counted<T>(run: impl FnOnce() -> T) -> (T, Vec<Vote>) {
     VOTES.take();
+    ROLLED_BACK.set(0);
     let is_listening = tracing::dispatcher::get_default(|dispatch| dispatch.downcast_ref::<Counter>().is_some());
     let outcome = match is_listening {
         true => run(),

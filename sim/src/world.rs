@@ -28,7 +28,7 @@ use crate::plan::Plan;
 use crate::trace::set_now;
 use crate::validation::Queues;
 use crate::verdict::{Broken, Verdict};
-use crate::votes::{Vote, counted};
+use crate::votes::{Vote, counted, rolled_back_seats};
 use crate::workload::Clients;
 use faults_of_run::FaultInjector;
 use judge::Judge;
@@ -177,7 +177,10 @@ fn judged(
 ) -> anyhow::Result<Verdict> {
     let found = judge.found();
     let drift_max = hosts.first().context("a scenario has nodes")?.drift_max();
-    let seen = std::mem::take(&mut *history.seen());
+    let mut seen = std::mem::take(&mut *history.seen());
+    if rolled_back_seats() > 0 && !plan.has_rollback() {
+        seen.ledger.wrong.push("a seat has lost entries of its log, although no disk was put back".to_owned());
+    }
     let run = Run {
         losses: injector.losses,
         damages: injector.damages,

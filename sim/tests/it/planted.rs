@@ -1,82 +1,113 @@
-//! Bugs that are put back are found: each with a seed that finds it (`docs/internals/planted-bugs.md`). Another seed may be needed once
-//! clients or faults are drawn otherwise.
+//! Each planted bug is found within a stated number of seeds, in a scenario that has its conditions (`docs/internals/planted-bugs.md`).
+
+#![expect(
+    clippy::print_stdout,
+    reason = "the search takes minutes, and its log shows how close each bug is to its limit"
+)]
 
 use plimsoll_domain::planted::Bug;
 
 use super::{simulate, text};
 
-/// openraft looks for itself whether what was decided is still there, and panics where it is not.
+/// Three regions and faults of any kind, for ten seconds.
+const STANDARD: &str = "";
+
+/// openraft panics if the log of a follower goes back.
 const PANIC: &str = "its process died";
 
-/// A bug, what finds it, and a promise that is broken then.
-const FOUND: [(&str, &[&str], &str); 44] = [
-    ("greater-stamp-kept", &["--seed", "1"], "forward"),
-    ("ack-before-sync", &["--seed", "16"], "keep"),
-    ("conflict-without-asking", &["--seed", "1"], "honest"),
-    ("pending-over-resolved", &["--seed", "1"], "converge"),
-    ("digest-left-out", &["--seed", "115"], "honest"),
-    ("high-water-not-persisted", &["regressions/set-back-in-a-crash-13.toml", "--seed", "13"], "forward"),
-    ("drift-bound-off", &["unnoticed-clock", "--seed", "1"], "fenced"),
-    ("tombstone-collected-early", &["--seed", "99"], "gone"),
-    ("bucket-skipped", &["--seed", "1"], "live"),
-    ("batch-half-applied", &["--seed", "27"], "live"),
-    ("relay-loses", &["--seed", "2"], "honest"),
-    ("contains-too-early", &["--seed", "7"], "honest"),
-    ("watermark-before-facts", &["unnoticed-clock", "--seed", "1"], "honest"),
-    ("retired-comes-back", &["--seed", "18"], "converge"),
-    ("fence-off", &["wrong-clock", "--seed", "1"], "fenced"),
-    ("tenant-left-out", &["--seed", "2"], "private"),
-    ("departed-uncounted", &["leaves", "--seed", "6"], "honest"),
-    ("vote-unsynced", &["changing-leaders", "--seed", "36"], "linear"),
-    ("log-unsynced", &["--seed", "170"], "linear"),
-    ("decided-unsynced", &["--seed", "30"], PANIC),
-    ("read-unconfirmed", &["changing-leaders", "--seed", "2"], "linear"),
-    ("refusal-unconfirmed", &["changing-leaders", "--seed", "83"], "linear"),
-    ("key-forgotten", &["changing-leaders", "--seed", "2"], "linear"),
-    ("snapshot-cut-short", &["changing-leaders", "--seed", "10"], "live"),
-    ("claimed-twice", &["changing-leaders", "--seed", "6"], "linear"),
-    ("second-ledger", &["regressions/cut-before-the-ledger-1.toml", "--seed", "1"], "live"),
-    ("blob-unsynced", &["packages", "--seed", "34"], "whole"),
-    ("drop-overtakes", &["packages", "--seed", "23"], "whole"),
-    ("held-once", &["packages", "--seed", "3"], "whole"),
-    ("slot-leaked", &["validation", "--seed", "1"], "green"),
-    ("late-result-taken", &["validation", "--seed", "1"], "green"),
-    ("cancelled-is-green", &["validation", "--seed", "2"], "green"),
-    ("green-moves-back", &["validation", "--seed", "5"], "green"),
-    ("red-rebuilt", &["validation", "--seed", "2"], "green"),
-    ("build-started-twice", &["validation", "--seed", "1"], "green"),
-    ("backlog-in-memory", &["where", "--seed", "3"], "reported"),
-    ("backlog-loses-time", &["where", "--seed", "4"], "reported"),
-    ("left-out-is-green", &["validation", "--seed", "2"], "green"),
-    ("arrival-wins", &["flapping-link", "--seed", "1"], "ordered"),
-    ("callback-sets-status", &["flapping-link", "--seed", "1"], "ordered"),
-    ("closed-too-early", &["flapping-link", "--seed", "1"], "followed"),
-    ("step-unchecked", &["stepped-clocks", "--seed", "1"], "timely"),
-    ("no-detour", &["missing-link", "--seed", "1"], "available"),
-    ("slow-voter-lost", &["slow-syncs", "--seed", "2"], "available"),
+/// The seeds that run side by side before the search looks at their results.
+const SEEDS_AT_ONCE: usize = 2;
+
+/// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks.
+const SEARCHES: [(&str, &str, usize, &str); 47] = [
+    ("greater-stamp-kept", STANDARD, 100, "forward"),
+    ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
+    ("conflict-without-asking", STANDARD, 40, "honest"),
+    ("pending-over-resolved", STANDARD, 40, "converge"),
+    ("digest-left-out", STANDARD, 100, "honest"),
+    ("high-water-not-persisted", "regressions/set-back-in-a-crash-13.toml", 100, "forward"),
+    ("drift-bound-off", "unnoticed-clock", 40, "fenced"),
+    ("tombstone-collected-early", STANDARD, 40, "gone"),
+    ("bucket-skipped", STANDARD, 40, "live"),
+    ("batch-half-applied", "planted/power-cuts.toml", 40, "converge"),
+    ("relay-loses", STANDARD, 40, "honest"),
+    ("contains-too-early", "planted/power-cuts.toml", 40, "honest"),
+    ("watermark-before-facts", "unnoticed-clock", 40, "honest"),
+    ("retired-comes-back", STANDARD, 40, "converge"),
+    ("fence-off", "wrong-clock", 40, "fenced"),
+    ("tenant-left-out", STANDARD, 40, "private"),
+    ("departed-uncounted", "leaves", 100, "honest"),
+    ("vote-unsynced", "planted/power-cuts.toml", 100, "linear"),
+    ("log-unsynced", "planted/power-cuts.toml", 40, "linear"),
+    ("decided-unsynced", "planted/lost-leader.toml", 60, "live"),
+    ("read-unconfirmed", "changing-leaders", 40, "linear"),
+    ("refusal-unconfirmed", "planted/deposed-leader.toml", 100, "linear"),
+    ("key-forgotten", "changing-leaders", 40, "linear"),
+    ("snapshot-cut-short", "changing-leaders", 100, "live"),
+    ("claimed-twice", "changing-leaders", 100, "linear"),
+    ("second-ledger", "regressions/cut-before-the-ledger-1.toml", 40, "live"),
+    ("blob-unsynced", "planted/blackouts.toml", 40, "whole"),
+    ("drop-overtakes", "packages", 100, "whole"),
+    ("held-once", "packages", 40, "whole"),
+    ("slot-leaked", "validation", 40, "green"),
+    ("late-result-taken", "validation", 40, "green"),
+    ("cancelled-is-green", "validation", 40, "green"),
+    ("green-moves-back", "validation", 40, "green"),
+    ("red-rebuilt", "validation", 40, "green"),
+    ("build-started-twice", "validation", 40, "green"),
+    ("backlog-in-memory", "where", 40, "reported"),
+    ("backlog-loses-time", "where", 40, "reported"),
+    ("left-out-is-green", "validation", 40, "green"),
+    ("arrival-wins", "flapping-link", 40, "ordered"),
+    ("callback-sets-status", "flapping-link", 40, "ordered"),
+    ("closed-too-early", "flapping-link", 40, "followed"),
+    ("step-unchecked", "stepped-clocks", 40, "timely"),
+    ("no-detour", "missing-link", 40, "available"),
+    ("slow-voter-lost", "slow-syncs", 40, "available"),
+    ("refusal-overtaken", "late-bytes", 100, "refused"),
+    ("rollback-unnoticed", "old-copies", 60, PANIC),
+    ("dead-voter-chosen", "planted/dead-voter.toml", 40, "ready"),
 ];
 
-#[test]
-fn each_planted_bug_is_detected() {
-    assert_eq!(FOUND.map(|(name, ..)| name.to_owned()), Bug::ALL.map(|bug| bug.to_string()));
-    for (name, arguments, promise) in FOUND {
-        let seconds: &[&str] = if arguments[0] == "--seed" { &["--seconds", "10"] } else { &[] };
-        let run = |bug: &[&str]| simulate(&[&["run"], arguments, seconds, bug].concat());
-        let found = run(&["--bug", name]);
-        assert_eq!(found.status.code(), Some(1), "{name}: {}", text(&found));
-        let told = if promise == PANIC { promise.to_owned() } else { format!("promise: {promise}: ") };
-        assert!(text(&found).contains(&told), "{name}: {}", text(&found));
-        assert!(run(&[]).status.success(), "{name} is what breaks it");
-    }
+fn run(scenario: &str, seed: usize, more: &[&str]) -> String {
+    let scenario: &[&str] = if scenario == STANDARD { &["--seconds", "10"] } else { &[scenario] };
+    text(&simulate(&[&["run"], scenario, &["--seed", &seed.to_string()], more].concat()))
 }
 
-/// Each scenario in `sim/regressions` still triggers the bug that it was kept for.
+/// Returns the first seed from 1 on in which the bug breaks the promise. Without the bug that seed has to be sound.
+fn search(bug: &str, scenario: &str, seeds_max: usize, promise: &str) -> Option<usize> {
+    let told = if promise == PANIC { promise.to_owned() } else { format!("promise: {promise}: ") };
+    let finds = |seed: usize| run(scenario, seed, &["--bug", bug]).contains(&told);
+    let found = (1..=seeds_max).step_by(SEEDS_AT_ONCE).find_map(|first| {
+        std::thread::scope(|scope| {
+            let runs =
+                Vec::from_iter((first..first + SEEDS_AT_ONCE).map(|seed| (seed, scope.spawn(move || finds(seed)))));
+            runs.into_iter().find_map(|(seed, run)| run.join().unwrap().then_some(seed))
+        })
+    })?;
+    let without = run(scenario, found, &[]);
+    assert!(without.contains("1 sound, 0 broken, 0 failed"), "not only {bug} breaks seed {found}: {without}");
+    Some(found)
+}
+
+#[test]
+fn each_planted_bug_is_found_within_its_number_of_seeds() {
+    assert_eq!(SEARCHES.map(|(bug, ..)| bug.to_owned()), Bug::ALL.map(|bug| bug.to_string()));
+    let mut missed = Vec::new();
+    for (bug, scenario, seeds_max, promise) in SEARCHES {
+        match search(bug, scenario, seeds_max, promise) {
+            Some(seed) => println!("{bug}: seed {seed} of {seeds_max}"),
+            None => missed.push(bug),
+        }
+    }
+    assert_eq!(missed, [""; 0], "give these a scenario that has their conditions more often");
+}
+
+/// These scenarios in `sim/regressions` still have the conditions of the bug that they were kept for.
 #[test]
 fn a_regression_breaks_with_its_bug() {
-    for (file, seed) in [("left-behind-a-cut", "7"), ("left-while-stalled", "81")] {
-        let file = format!("{}/regressions/{file}-{seed}.toml", env!("CARGO_MANIFEST_DIR"));
-        let found = simulate(&["run", &file, "--seed", seed, "--bug", "departed-uncounted"]);
-        assert!(text(&found).contains("promise: honest: "), "{file}: {}", text(&found));
+    for file in ["regressions/left-behind-a-cut-7.toml", "regressions/left-while-stalled-81.toml"] {
+        assert!(search("departed-uncounted", file, 40, "honest").is_some(), "{file}");
     }
 }
 

@@ -28,7 +28,7 @@ impl Judge {
         if !self.plan.scenario.needs_ledger() || !is_formed {
             return Ok(());
         }
-        self.find(|found| found.may_lack_writes = self.has_rollback() && self.lost_votes() >= 2);
+        self.find(|found| found.may_lack_writes = self.plan.has_rollback() && self.lost_votes() >= 2);
         for node in self.nodes() {
             let path = format!("/directives/judged-{node}");
             let mut until = now() + LEDGER_WITHIN;
@@ -88,13 +88,9 @@ impl Judge {
         try_join_all(nodes.iter().map(extent)).await
     }
 
-    fn has_rollback(&self) -> bool {
-        self.plan.faults.iter().any(|event| matches!(event.fault, Fault::RollBack(_)))
-    }
-
     /// A voter on an old copy may have helped to elect a leader without some writes. A node that has them must say so, and is left out.
     async fn reports_lost_writes(&self, node: u8) -> anyhow::Result<bool> {
-        let is_apart = self.has_rollback() && self.got(node, "/cluster").await?["ledger"]["state"] == "apart";
+        let is_apart = self.plan.has_rollback() && self.got(node, "/cluster").await?["ledger"]["state"] == "apart";
         self.find(|found| found.may_lack_writes |= is_apart);
         Ok(is_apart)
     }
@@ -103,11 +99,11 @@ impl Judge {
     /// node that is rolled back as the only voter.
     fn lost_votes(&self) -> usize {
         let lost = |fault: &Fault| match *fault {
-            Fault::Leave(host) | Fault::Remove { member: host, .. } if self.has_rollback() => Some(host),
+            Fault::Leave(host) | Fault::Remove { member: host, .. } if self.plan.has_rollback() => Some(host),
             _ => fault.replaces_disk_of(),
         };
         let hosts: BTreeSet<u8> = self.plan.faults.iter().filter_map(|event| lost(&event.fault)).collect();
-        let has_sole_voter = self.has_rollback() && self.hosts.len() < 3;
+        let has_sole_voter = self.plan.has_rollback() && self.hosts.len() < 3;
         hosts.len() + usize::from(has_sole_voter)
     }
 
