@@ -296,7 +296,9 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
         }
         Some(Kind::UnderReplicated) => "See which members the node can reach: plimsoll status",
         Some(Kind::NoSuchMember) => "List the members: plimsoll members",
-        Some(Kind::MemberConnected) => "Run plimsoll leave on that node, or stop it first.",
+        Some(Kind::MemberConnected) => {
+            "Run plimsoll leave on that node, or stop it first. A stopped node counts as down after about 35 s."
+        }
         Some(Kind::VersionRequired) => "Read it with plimsoll directive get, then give its version with --if-match.",
         Some(Kind::OtherVersion) => "Its version is not the one that you gave: read it again before you replace it.",
         Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll ledger init",
