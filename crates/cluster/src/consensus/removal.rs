@@ -19,7 +19,7 @@ const SUCCESSOR_PATIENCE: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum QuorumRisk {
     #[error(
-        "the ledger has no quorum, and may need this member to get it back. Start the voters that are down. If they are lost for \
+        "the ledger has no quorum, and may need the member that would be removed to get it back. Start the voters that are down. If they are lost for \
          good, run `plimsoll ledger recover` first"
     )]
     NoQuorum,

@@ -106,7 +106,7 @@ pub(super) async fn replace_seat(shared: &Shared, former: &Seat) -> Result<(), S
     let Some(_changing) = shared.seat.lock_if(former.id).await else { return Ok(()) };
     // The simulation reads this line to check that no sound node is taken for a rolled-back one.
     tracing::warn!(
-        "this node was started on an older copy of its ledger: it rejoins as a new member. After restoring a disk, start with --restored"
+        "this node was started on an older copy of its ledger: it fetches what it lacks, and votes again. Next time, start a restored disk with --restored"
     );
     shared.seat.vacate().await;
     let seat = SeatId::new(shared.random.draw());
