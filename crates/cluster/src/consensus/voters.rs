@@ -190,7 +190,9 @@ impl Table {
     /// The member that reports a seat, or else the one in the log if that has not reported yet. They differ if a node has a new id.
     fn occupant(&self, seat: SeatId) -> Option<NodeId> {
         // Only members count: the last report of a removed node may name the seat that its successor has now.
-        let reporter = self.members.keys().find(|node| self.reported.get(node) == Some(&Some(seat)));
+        let reporters = self.members.keys().filter(|node| self.reported.get(node) == Some(&Some(seat)));
+        // So may that of a node's former id, which is a member until it is forgotten.
+        let reporter = reporters.max_by_key(|node| self.fit.contains(node));
         let node = reporter.or_else(|| self.seats.get(&seat).filter(|node| !self.reported.contains_key(node)))?;
         self.members.contains_key(node).then_some(*node)
     }

@@ -168,3 +168,13 @@ fn no_voters_are_chosen_of_which_most_are_down() {
     table.fit = BTreeSet::from([NodeId::new(4)]);
     assert_eq!(table.next_change(), None);
 }
+
+#[test]
+fn a_learner_with_a_new_node_id_is_promoted_before_its_former_id_is_forgotten() {
+    for former in [0, 9].map(NodeId::new) {
+        let mut table = table(&["eu", "us", "ap"], &[1]);
+        table.members.insert(former, Region::parse("ap").unwrap());
+        table.reported = [former, NodeId::new(3)].map(|node| (node, Some(SeatId::new(3)))).into();
+        assert_eq!(table.next_change(), set_voters(&[1, 2, 3]));
+    }
+}
