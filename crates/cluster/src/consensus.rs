@@ -13,7 +13,7 @@
 //! - A write passes through `submitting`, `command_queue`, `forwarding` and `deciding`. A linearizable read uses `read_index`.
 //! - `election` has pre-vote and heartbeats, `leadership` has check-quorum, and `hand_over` picks the successor of a leader that stops.
 //! - `bootstrap`, `voters` and `quorum_recovery` change the Raft membership. `removal` refuses changes that would cost the quorum.
-//! - `rollback` notices a seat on an older copy of its disk, and `split_brain` a second ledger.
+//! - `rollback` and `witness` notice a seat on an older copy of its disk, and `split_brain` a second ledger.
 //! - `rpc_handlers` and `raft_handlers` answer peers, `peer_status` polls them, and `snapshot_transfer` catches up a node that is behind the leader's log.
 //! - `leases` has the heartbeats of validation workers, which go to the leader and not into the log.
 //! - `log_store`, `state_machine`, `raft_network`, `runtime` and `translate` adapt openraft. `log_writes` watches the pace of the disk.
@@ -52,6 +52,7 @@ mod tasks;
 mod timing;
 mod translate;
 mod voters;
+mod witness;
 
 pub use error::{AnswerError, FormError, RecoverError, StartError, SubmitError};
 pub(crate) use handle::WeakConsensus;

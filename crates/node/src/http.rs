@@ -14,6 +14,7 @@
 pub mod access;
 pub(crate) mod api_token;
 pub(crate) mod app;
+pub(crate) mod behind_mark;
 pub(crate) mod body_memory;
 pub(crate) mod concurrency_limits;
 pub(crate) mod cors;

@@ -24,7 +24,7 @@ use crate::cluster::state::OverviewSettings;
 pub use crate::error::StartError;
 use crate::http::access::Access;
 use crate::http::app::{App, Inner, RequestState};
-use crate::http::handing_on::{self, BehindMark};
+use crate::http::behind_mark::BehindMark;
 use crate::http::https;
 use crate::http::issuers::{self, Issuers};
 use crate::http::middleware::Api;
@@ -261,7 +261,8 @@ fn start_handing_on(app: &App, api: &Api, supervisor: &mut Supervisor) {
     let Some(cluster) = &app.cluster else { return };
     // It catches the panics of handlers, as the server does.
     supervisor.spawn_essential(api.clone().serve_handed_on(cluster.take_handed_on()));
-    supervisor.spawn_essential(handing_on::clear_mark(app.clone()));
+    let app = app.clone();
+    supervisor.spawn_essential(async move { app.behind_mark.keep_clearing(app.ledger.as_ref()).await });
 }
 
 /// Starts the node's part in its cluster, where it has one.

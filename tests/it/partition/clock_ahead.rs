@@ -62,13 +62,13 @@ fn a_node_refuses_what_it_would_put_in_the_wrong_order_until_a_restore_gives_new
 
     let restored = backups::restore_last(&cluster, &[]);
     assert_eq!(restored.get("/cluster").json()["trouble"], Value::Null);
-    assert_eq!(restored.get("/projections/spec/cursor").json()["status"], "review");
+    assert_eq!(restored.get("/projections/spec").json()["status"], "review");
     assert_eq!(restored.get("/projections/retired/cursor").status, 404);
     until("the ledger is read", || restored.get("/directives/login").json()["goal"] == "Log in.");
     assert_eq!(restored.get("/environments/production").json()["commit"], deployment('b')["commit"]);
     for artifact in ["spec", "retired"] {
         assert_eq!(restored.post(&happening_now(artifact, "approved")).status, 201);
-        assert_eq!(restored.get(&format!("/projections/{artifact}/cursor")).json()["status"], "approved");
+        assert_eq!(restored.get(&format!("/projections/{artifact}")).json()["status"], "approved");
     }
     let (json, report) = ([("content-type", "application/json")], deployment_now('c').to_string());
     let deployed = restored.send("PUT", "/environments/production", &json, report.as_bytes());

@@ -17,14 +17,20 @@ use plimsoll_wire::record::ledger::{StoredApplied, StoredSeat};
 use tokio::time::{sleep, timeout};
 
 use super::error::{FormError, StartError};
+use super::log_store::LogStore;
 use super::peer_status::{self, PeerStatus, log_rank};
+use super::raft_network::Network;
 use super::rollback;
-use super::seat::Seat;
+use super::runtime::PanicWatch;
+use super::seat::{Seat, raft_config};
 use super::shared::Shared;
 use super::split_brain;
+use super::state_machine::StateMachine;
 use super::status::LedgerState;
 use super::timing::RPC_TIMEOUT;
+use super::translate::Raft;
 use super::voters;
+use super::witness;
 
 /// How long a promise to a new ledger binds a node. It outlasts the proposer's wait for the other promises.
 const PROMISE_DURATION: Duration = RPC_TIMEOUT.saturating_mul(2);
@@ -93,7 +99,7 @@ pub(super) async fn create_ledger(shared: &Shared, ledger: LedgerId) -> Result<L
 
 /// Keeps this node in the ledger of its cluster.
 pub(super) async fn run(shared: Arc<Shared>) {
-    tokio::join!(stay_admitted(&shared), rollback::witness(&shared));
+    tokio::join!(stay_admitted(&shared), witness::run(&shared));
 }
 
 async fn stay_admitted(shared: &Shared) {
@@ -106,7 +112,7 @@ async fn stay_admitted(shared: &Shared) {
             Some(seat) if seat.has_failed() => {
                 seat.raft.shutdown().await.map_err(|error| StartError::Refused(error.to_string()))
             }
-            Some(seat) if seat.is_rolled_back() => rollback::replace_seat(shared, &seat).await,
+            Some(seat) if seat.is_rolled_back() => replace_rolled_back_seat(shared, &seat).await,
             Some(seat) => ensure_admitted(shared, &seat).await,
             None => join(shared).await,
         };
@@ -220,6 +226,16 @@ async fn switch_to_recovered(shared: &Shared, seat: &Seat) -> Result<bool, Start
     Ok(true)
 }
 
+/// Replaces this node's rolled-back seat with a new one, which joins as a learner.
+async fn replace_rolled_back_seat(shared: &Shared, former: &Seat) -> Result<(), StartError> {
+    let Some(_changing) = shared.seat.lock_if(former.id).await else { return Ok(()) };
+    rollback::log_own_rollback();
+    shared.seat.vacate().await;
+    let seat = SeatId::new(shared.random.draw());
+    shared.disk.write_durably(move |writer| writer.replace_seat(seat)).await?;
+    start_raft(shared, StoredSeat { seat, ..former.id }).await
+}
+
 /// The first role of a new seat.
 enum Role {
     SoleVoter,
@@ -244,6 +260,16 @@ async fn create_seat(shared: &Shared, ledger: LedgerId, role: Role) -> Result<Le
 
 /// Starts the Raft server of a seat that is on disk. The caller holds the seat's lock, unless no task runs yet.
 pub(super) async fn start_raft(shared: &Shared, id: StoredSeat) -> Result<(), StartError> {
-    shared.seat.set(Seat::start(shared, id).await?);
+    let config = Arc::new(raft_config(id, shared.disk.log_kept()));
+    let network = Network::new(Arc::clone(&shared.peers), id.ledger, shared.disk.clone());
+    let log = LogStore::new(shared.disk.clone(), Arc::clone(&shared.log_writes), id.seat);
+    if let Some(ballot) = shared.ledger().ballot()? {
+        log.log_vote(ballot);
+    }
+    let state = StateMachine::new(shared.disk.clone(), Some(id), shared.progress.clone());
+    let panics = PanicWatch::default();
+    let starting = Box::pin(Raft::new(id.seat.number(), config, network, log, state));
+    let raft = panics.clone().watch(starting).await.map_err(|error| StartError::Refused(error.to_string()))?;
+    shared.seat.set(Seat::new(id, raft, panics));
     Ok(())
 }

@@ -4,14 +4,13 @@
 //! others tell it, and it takes a new seat. They notice in two ways:
 //!
 //! - The leader remembers what each follower has acknowledged in its term.
-//! - Each seat is a witness: it stores how much of the committed log it has seen at each voter. That outlives leaders and restarts.
+//! - Each seat is a `witness`: it stores how much of the committed log it has seen at each voter. That outlives leaders and restarts.
 //!
 //! If no witness that knows better is up, the seat may help to elect a leader that lacks committed entries. A node that has those entries
 //! then refuses that leader's log, keeps its own, and reports that it has diverged.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_domain::planted::{self, Bug};
@@ -19,19 +18,12 @@ use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::peer::HANDS_OVER;
 use plimsoll_wire::peer::ledger::Question;
 use plimsoll_wire::record::ledger::{Ballot, LogPlace, StoredSeat};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use super::bootstrap::start_raft;
-use super::error::StartError;
-use super::peer_status;
 use super::peers::Peers;
-use super::seat::Seat;
 use super::shared::Shared;
 use super::timing::RPC_TIMEOUT;
 use crate::mutex::lock;
-
-/// How long after applying an entry a witness asks the voters how far they are.
-const WITNESS_DELAY: Duration = Duration::from_millis(500);
 
 /// The highest index that each follower has acknowledged to this leader in its latest term.
 #[derive(Default)]
@@ -52,24 +44,6 @@ impl Acknowledged {
         if leader.term == *term {
             let highest = indexes.entry(follower).or_default();
             *highest = index.max(*highest);
-        }
-    }
-}
-
-/// Stores how far the other voters are, each time the log has grown.
-pub(super) async fn witness(shared: &Shared) {
-    let mut progress = shared.progress.subscribe();
-    while progress.changed().await.is_ok() {
-        sleep(WITNESS_DELAY).await;
-        progress.mark_unchanged();
-        let Some(seat) = shared.seat.get() else { continue };
-        for peer in peer_status::poll(shared, seat.other_voters(), shared.timing().election).await {
-            let Some(voter) = peer.seat.filter(|voter| voter.ledger == seat.id.ledger) else { continue };
-            // Applied entries are committed and synced, so neither a new leader nor a power cut removes them from its log.
-            let up_to = peer.applied.min(peer.last.map_or(0, |last| last.index));
-            if let Err(error) = shared.disk.write(move |writer| writer.note_witnessed(voter.seat, up_to)).await {
-                tracing::debug!(%error, "cannot store how far a voter of the ledger is");
-            }
         }
     }
 }
@@ -101,17 +75,12 @@ pub(super) fn has_other_history(shared: &Shared, last: Option<LogPlace>) -> bool
     })
 }
 
-/// Replaces this node's rolled-back seat with a new one, which joins as a learner.
-pub(super) async fn replace_seat(shared: &Shared, former: &Seat) -> Result<(), StartError> {
-    let Some(_changing) = shared.seat.lock_if(former.id).await else { return Ok(()) };
-    // The simulation reads this line to check that no sound node is taken for a rolled-back one.
+/// The simulation reads this line to check that no sound node is taken for a rolled-back one.
+pub(super) fn log_own_rollback() {
     tracing::warn!(
-        "this node was started on an older copy of its ledger: it fetches what it lacks, and votes again. Next time, start a restored disk with --restored"
+        "this node was started on an older copy of its ledger: it fetches what it lacks, and votes again. Next time, start a restored \
+         disk with --restored"
     );
-    shared.seat.vacate().await;
-    let seat = SeatId::new(shared.random.draw());
-    shared.disk.write_durably(move |writer| writer.replace_seat(seat)).await?;
-    start_raft(shared, StoredSeat { seat, ..former.id }).await
 }
 
 /// Whether a leader's log contradicts an entry that this node has applied. `places` are entries of that log, in order.

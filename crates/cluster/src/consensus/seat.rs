@@ -1,7 +1,6 @@
 //! A seat, which is this node's Raft server in one ledger, and its view of roles and membership.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -13,12 +12,7 @@ use plimsoll_domain::id::{NodeId, SeatId};
 use plimsoll_wire::record::ledger::StoredSeat;
 use tokio::time::{Instant, timeout_at};
 
-use super::error::StartError;
-use super::log_store::LogStore;
-use super::raft_network::Network;
 use super::runtime::PanicWatch;
-use super::shared::Shared;
-use super::state_machine::StateMachine;
 use super::translate::{Raft, StoredMembership, Types};
 
 /// The number of voters if there are enough members. It tolerates one failure.
@@ -38,20 +32,9 @@ pub(super) struct Seat {
 }
 
 impl Seat {
-    /// Starts the Raft server of a seat that is on disk.
-    pub(super) async fn start(shared: &Shared, id: StoredSeat) -> Result<Self, StartError> {
-        let config = Arc::new(raft_config(id, shared.disk.log_kept()));
-        let network = Network::new(Arc::clone(&shared.peers), id.ledger, shared.disk.clone());
-        let log = LogStore::new(shared.disk.clone(), Arc::clone(&shared.log_writes), id.seat);
-        if let Some(ballot) = shared.ledger().ballot()? {
-            log.log_vote(ballot);
-        }
-        let state = StateMachine::new(shared.disk.clone(), Some(id), shared.progress.clone());
-        let panics = PanicWatch::default();
-        let starting = Box::pin(Raft::new(id.seat.number(), config, network, log, state));
-        let raft = panics.clone().watch(starting).await.map_err(|error| StartError::Refused(error.to_string()))?;
+    pub(super) fn new(id: StoredSeat, raft: Raft, panics: PanicWatch) -> Self {
         let (started, is_rolled_back) = (Instant::now(), AtomicBool::new(false));
-        Ok(Self { id, metrics: raft.metrics(), raft, started, panics, is_rolled_back })
+        Self { id, metrics: raft.metrics(), raft, started, panics, is_rolled_back }
     }
 
     /// The result holds a read lock: calling another method of the seat meanwhile can deadlock.
@@ -178,7 +161,7 @@ fn leader_in(metrics: &RaftServerMetrics<Types>) -> Option<NodeId> {
     metrics.membership_config.get_node(&metrics.current_leader?).copied().map(NodeId::new)
 }
 
-fn raft_config(seat: StoredSeat, log_kept: u64) -> Config {
+pub(super) fn raft_config(seat: StoredSeat, log_kept: u64) -> Config {
     Config {
         cluster_name: seat.ledger.to_string(),
         // `election` has the timers, and `raft_network` the RPC timeouts.

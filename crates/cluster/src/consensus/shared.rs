@@ -41,7 +41,7 @@ pub(super) struct Shared {
     pub(super) to_decide: CommandQueue,
     /// Filled by `submitting` on other nodes, drained by `forwarding`.
     pub(super) to_forward: CommandQueue,
-    /// Changed by `bootstrap`, `rollback` and `quorum_recovery`, emptied at shutdown.
+    /// Changed by `bootstrap` and `quorum_recovery`, emptied at shutdown.
     pub(super) seat: CurrentSeat,
     /// Advanced by `state_machine`, and reset when the seat changes. `snapshot_transfer` may mark it as stopped.
     pub(super) progress: watch::Sender<Progress>,

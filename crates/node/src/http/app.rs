@@ -15,10 +15,10 @@ use plimsoll_wire::problem::Kind;
 use tokio::sync::watch;
 
 use super::access::{Access, Caller};
+use super::behind_mark::BehindMark;
 use super::body_memory::BodyMemory;
 use super::concurrency_limits::ConcurrencyLimits;
 use super::error::{ApiError, STORE_RETRY};
-use super::handing_on::BehindMark;
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;

@@ -2,21 +2,13 @@
 //!
 //! Its own replica lacks those writes. So from the first on it refuses reads of the ledger, until it has caught up.
 
-use std::fs::{self, File};
-use std::io;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
-
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, Request, header};
-use plimsoll_cluster::consensus::{Consensus, SubmitError, Unanswered};
+use plimsoll_cluster::consensus::{SubmitError, Unanswered};
 use plimsoll_cluster::members::handing_on::BODY_BYTES_MAX;
 use plimsoll_store::ledger::LedgerDisk;
-use tokio::sync::{RwLock, RwLockReadGuard};
-use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 
 use super::access::Scope;
 use super::error::ApiError;
@@ -24,54 +16,6 @@ use super::extract::read_up_to;
 use super::ledger::disk_is_full;
 use super::response::NODE;
 use crate::http::app::App;
-
-/// How often the mark is looked at.
-const MARK_INTERVAL: Duration = Duration::from_secs(2);
-
-/// An empty file in the data directory, which tells the next start that the replica may lack writes that this node has acknowledged. The
-/// ledger cannot note that itself: it has no room.
-#[derive(Default)]
-pub(crate) struct BehindMark {
-    /// `None` without a data directory.
-    path: Option<PathBuf>,
-    /// Each write that is being handed on has a read lock.
-    in_use: RwLock<()>,
-}
-
-impl BehindMark {
-    pub(crate) fn open(directory: Option<&Path>, ledger: Option<&Consensus>) -> Self {
-        let path = directory.map(|directory| directory.join("ledger-is-behind"));
-        if let Some(ledger) = ledger.filter(|_| path.as_ref().is_some_and(|path| path.exists())) {
-            ledger.note_write_elsewhere();
-        }
-        Self { path, in_use: RwLock::default() }
-    }
-
-    /// Returns once the mark is on the disk. It stays at least as long as the guard.
-    async fn set(&self) -> io::Result<RwLockReadGuard<'_, ()>> {
-        let guard = self.in_use.read().await;
-        let Some(path) = self.path.clone() else { return Ok(guard) };
-        let creating = spawn_blocking(move || {
-            File::create(&path)?;
-            path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
-        });
-        creating.await?.map(|()| guard)
-    }
-}
-
-/// Removes the mark whenever the replica has caught up. It never ends.
-pub(crate) async fn clear_mark(app: App) {
-    let BehindMark { path: Some(path), in_use } = &app.behind_mark else { return std::future::pending().await };
-    loop {
-        sleep(MARK_INTERVAL).await;
-        let Ok(_unused) = in_use.try_write() else { continue };
-        if app.ledger.as_ref().is_some_and(|ledger| !ledger.reads_may_go_back()) {
-            let path = path.clone();
-            // There is no mark most of the time.
-            drop(spawn_blocking(move || fs::remove_file(path)).await);
-        }
-    }
-}
 
 /// Whether this node cannot store a write to the ledger, and another member may.
 pub(crate) fn is_needed(app: &App) -> bool {

@@ -91,7 +91,7 @@ impl Node {
             health: Arc::default(),
             runs_only_projections: false,
             has_lost_ledger: false,
-            behind_mark: crate::http::handing_on::BehindMark::default(),
+            behind_mark: crate::http::behind_mark::BehindMark::default(),
             metrics: Metrics::new([]),
             stopping,
             free_bytes,
