@@ -54,7 +54,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             continue;
         }
-        if !seat.is_voter() || !seat.takes_part() {
+        if !seat.may_campaign() || !seat.takes_part() {
             continue;
         }
         if shared.log_writes.voting_for().is_some() {
@@ -68,7 +68,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         }
         let timeout = election_timeout(shared.timing(), attempts, jitter);
         // A sole voter campaigns at once. It waits before a retry, because a slow disk may still be writing its vote.
-        let skips_timeout = attempts == 0 && seat.voters().all().len() == 1;
+        let skips_timeout = attempts == 0 && seat.other_voters().is_empty();
         let waited = since_contact.unwrap_or_else(|| timer_started.elapsed());
         if !skips_timeout && waited < timeout {
             due_in = timeout.saturating_sub(waited);

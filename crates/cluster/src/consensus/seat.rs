@@ -83,9 +83,14 @@ impl Seat {
         self.votes_in(&self.metrics().membership_config)
     }
 
-    /// Whether this seat leads or votes. Until its removal from the voters commits, a successor may still need its vote.
+    /// Whether this seat votes, or its removal from the voters has not committed yet. Until then it may have the only log that can win an
+    /// election (Ongaro's thesis, section 4.2.2).
+    pub(super) fn may_campaign(&self) -> bool {
+        self.is_voter() || self.votes_in(&self.metrics().committed_membership_config)
+    }
+
     pub(super) fn is_needed(&self) -> bool {
-        self.is_leader() || self.is_voter() || self.votes_in(&self.metrics().committed_membership_config)
+        self.is_leader() || self.may_campaign()
     }
 
     fn votes_in(&self, membership: &StoredMembership) -> bool {

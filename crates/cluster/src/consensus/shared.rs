@@ -146,8 +146,11 @@ impl Shared {
     /// Whether this node leads a new ledger whose voters are not promoted yet, although there are enough members. A write would be on one
     /// disk only. A ledger that has events has grown from a single node, and stays writable while its learners catch up.
     pub(super) fn awaits_voters(&self, seat: &Seat) -> bool {
-        seat.is_leader()
-            && !seat.has_several_committed_voters()
+        seat.is_leader() && self.lacks_voters(seat)
+    }
+
+    fn lacks_voters(&self, seat: &Seat) -> bool {
+        !seat.has_several_committed_voters()
             && self.peers.members().iter().filter(|(node, _)| self.peers.runs_ledger(*node)).count() >= VOTERS
             && self.ledger().applied().is_ok_and(|applied| applied.events == 0)
     }
@@ -159,15 +162,16 @@ impl Shared {
     pub(super) fn state(&self) -> LedgerState {
         let Some(seat) = self.seat.get() else { return LedgerState::None };
         let knows_leader = seat.metrics().current_leader.is_some();
+        let has_leader = seat.is_leader() || self.has_live_leader();
         if self.progress.borrow().stopped.is_some() {
             LedgerState::UpgradeNeeded
         } else if seat.has_failed() {
             LedgerState::Failed
         } else if self.divergence.has_diverged() {
             LedgerState::Diverged
-        } else if !seat.is_admitted() || seat.is_rolled_back() || self.awaits_voters(&seat) {
+        } else if !seat.is_admitted() || seat.is_rolled_back() || (has_leader && self.lacks_voters(&seat)) {
             LedgerState::Forming
-        } else if knows_leader && (seat.is_leader() || self.has_live_leader()) && !self.should_step_down(&seat) {
+        } else if knows_leader && has_leader && !self.should_step_down(&seat) {
             LedgerState::Ready
         } else {
             LedgerState::NoMajority

@@ -9,7 +9,7 @@ use plimsoll_domain::projection::Fingerprint;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LedgerState {
     None,
-    /// This node is not in the Raft membership yet, or it leads a new ledger whose voters are not promoted yet.
+    /// This node is not in the Raft membership yet, or the ledger is new, and its voters are not promoted yet.
     Forming,
     /// There is a leader.
     Ready,
