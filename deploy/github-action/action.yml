@@ -8,7 +8,7 @@ inputs:
   url:
     description: The URL of a node, or of several with commas between them. The default is the variable PLIMSOLL_URL.
   token:
-    description: The API token. The default is the variable PLIMSOLL_TOKEN.
+    description: The API token. The default is the file that the variable PLIMSOLL_TOKEN_FILE names, or else the variable PLIMSOLL_TOKEN.
   path:
     description: For `push` and `pull`, the folder.
   package:

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Usage: fetch-plimsoll.sh FOLDER
 #
-# Downloads the program that the nodes in PLIMSOLL_URL run as FOLDER/plimsoll, with the API token in PLIMSOLL_TOKEN.
-# It needs only curl and sha256sum, and works in any CI system. The exit codes are those of plimsoll.
+# Downloads the program that the nodes in PLIMSOLL_URL run as FOLDER/plimsoll, with the token in the file PLIMSOLL_TOKEN_FILE, or else
+# in PLIMSOLL_TOKEN. It needs only curl and sha256sum, and works in any CI system. The exit codes are those of plimsoll.
 set -euf
 
 say() {
@@ -19,9 +19,28 @@ detail() {
     LC_ALL=C sed -nE 's/.*"detail": *"(([^"\\]|\\.)*)".*/: \1/p' "$download/plimsoll" | sed -E 's/\\(["\\])/\1/g' | head -n 1
 }
 
+# Sets `token` as plimsoll does. The file is read anew for each request, as a job may renew it.
+read_token() {
+    token=${PLIMSOLL_TOKEN:-}
+    file=${PLIMSOLL_TOKEN_FILE:-}
+    if [ -z "$file" ]; then
+        [ -n "$token" ] || usage "PLIMSOLL_TOKEN is empty: check that this job may read the secret, or set PLIMSOLL_TOKEN_FILE"
+        return
+    fi
+    [ -r "$file" ] || usage "the token file $file cannot be read"
+    [ -f "$file" ] || usage "the token file $file is not a regular file, so it cannot be read for each request"
+    # Without a byte order mark, the zero bytes of UTF-16, and the white space around the token.
+    mark=$(printf '\357\273\277|\377\376|\376\377')
+    token=$(head -c 65537 <"$file" | LC_ALL=C tr -d '\000' | LC_ALL=C tr '[:space:]' ' ' | LC_ALL=C sed -E "s/^($mark)? *//; s/ *\$//")
+    [ -n "$token" ] || usage "the token file $file is empty"
+    if [ "${#token}" -gt 65536 ] || [ -n "$(printf %s "$token" | LC_ALL=C tr -d '[:graph:]')" ]; then
+        usage "the token file $file must have only the token: one line of visible ASCII without spaces"
+    fi
+}
+
 # The token goes through a pipe, as other users of the machine can read command lines.
 request() {
-    printf 'Authorization: Bearer %s\n' "$PLIMSOLL_TOKEN" |
+    printf 'Authorization: Bearer %s\n' "$token" |
         curl --silent --show-error --globoff --header @- --connect-timeout 10 --speed-limit 1024 --speed-time 60 \
             --dump-header "$download/headers" --output "$download/plimsoll" --write-out '%{http_code}' \
             --url "$1/client?system=$(uname -s)-$(uname -m)"
@@ -61,7 +80,6 @@ fetch() {
 [ $# = 1 ] || usage "give the folder for the program as the only argument"
 nodes=$(printf %s "${PLIMSOLL_URL:-}" | tr , ' ')
 case $nodes in *[![:space:]]*) ;; *) usage "PLIMSOLL_URL is empty: set it to the URL of a node, or to several with commas between them" ;; esac
-[ -n "${PLIMSOLL_TOKEN:-}" ] || usage "PLIMSOLL_TOKEN is empty: check that this job may read the secret"
 command -v curl >/dev/null || usage "curl is not installed"
 
 mkdir -p "$1"
@@ -71,6 +89,7 @@ trap 'rm -rf "$download"' EXIT
 # Another node may be up, or run on another system. If all fail, a refusal says more than a node that is down.
 code=3
 for node in $nodes; do
+    read_token
     if fetch "${node%/}"; then
         mv -f "$download/plimsoll" "$1/plimsoll"
         exit 0

@@ -83,7 +83,12 @@ case $INPUT_COMMAND in
     *) usage "The input command must be install, push, pull, wait, report or deployed." ;;
 esac
 
-export PLIMSOLL_URL=${INPUT_URL:-${PLIMSOLL_URL:-}} PLIMSOLL_TOKEN=${INPUT_TOKEN:-${PLIMSOLL_TOKEN:-}}
+export PLIMSOLL_URL=${INPUT_URL:-${PLIMSOLL_URL:-}}
+# Like the option --token, the input comes before both variables.
+if [[ $INPUT_TOKEN ]]; then
+    export PLIMSOLL_TOKEN=$INPUT_TOKEN
+    unset PLIMSOLL_TOKEN_FILE
+fi
 # The runner empties RUNNER_TEMP for each job, so a job downloads once from each cluster.
 folder=$RUNNER_TEMP/plimsoll-$(sha256sum <<<"$PLIMSOLL_URL" | cut -c 1-16)
 [[ -x $folder/plimsoll ]] || sh "$GITHUB_ACTION_PATH/fetch-plimsoll.sh" "$folder"

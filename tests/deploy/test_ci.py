@@ -361,6 +361,36 @@ def test_a_secret_that_the_job_may_not_read_is_named(job):
     assert "PLIMSOLL_TOKEN is empty" in ran.stderr
 
 
+@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig", "utf-16"])
+def test_a_token_file_comes_before_the_variable_and_is_trimmed(job, encoding):
+    (job.workspace / "-my token").write_text(f"\n {TOKEN}\t\r\n\n", encoding)
+    job.variables |= {"PLIMSOLL_TOKEN": "token-that-no-node-has-ever-seen", "PLIMSOLL_TOKEN_FILE": "-my token"}
+    succeeds(job.action({"command": "push", "path": "ci"}))
+
+
+def test_the_input_token_comes_before_a_token_file(job):
+    job.variables["PLIMSOLL_TOKEN_FILE"] = "missing"
+    succeeds(job.action({"command": "push", "path": "ci", "token": TOKEN}))
+
+
+@pytest.mark.parametrize(
+    "file, content, defect",
+    [
+        ("missing", "", "cannot be read"),
+        ("ci", "", "is not a regular file"),
+        ("token", " \n", "is empty"),
+        ("token", f"{TOKEN}\nHost: other", "must have only the token"),
+        ("token", f"{TOKEN}é", "must have only the token"),
+    ],
+)
+def test_a_token_file_without_a_token_is_refused_as_by_the_client(job, file, content, defect):
+    (job.workspace / "token").write_text(content)
+    for ran in [job.fetch(PLIMSOLL_TOKEN_FILE=file), job.run(BINARY, "environments", PLIMSOLL_TOKEN_FILE=file)]:
+        assert ran.returncode == 2
+        assert f"the token file {file} {defect}" in ran.stderr
+        assert TOKEN not in ran.stderr
+
+
 def test_an_unsupported_platform_fails_with_the_hint_from_the_node(job):
     write_program(job.folder / "bin/uname", "case $1 in -s) echo Darwin ;; -m) echo arm64 ;; esac")
     ran = job.fetch()
