@@ -139,3 +139,29 @@ tests:
               section: docs/operate/troubleshooting.md#plimsollproductfails
       - alertname: PlimsollProductFails
         eval_time: 20m
+
+  - name: probes raise no alert, and do not lower the share of errors
+    interval: 1m
+    input_series:
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="eu", method="GET", route="/healthz", status="5xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="eu", method="GET", route="/readyz", status="5xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="eu", method="GET", route="/startupz", status="5xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="eu", method="GET", route="/projections", status="2xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="us", method="GET", route="/readyz", status="2xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="us", method="GET", route="/projections", status="2xx"}
+        values: 0+30x15
+      - series: plimsoll_http_requests_total{job="plimsoll", instance="us", method="GET", route="/projections", status="5xx"}
+        values: 0+30x15
+    alert_rule_test:
+      - alertname: PlimsollServerErrors
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, instance: us}
+            exp_annotations:
+              summary: "50% of the responses of us are 5xx"
+              section: docs/operate/troubleshooting.md#plimsollservererrors

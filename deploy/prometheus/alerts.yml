@@ -17,8 +17,8 @@ groups:
 
       - alert: PlimsollServerErrors
         expr: >-
-          sum by (job, instance) (rate(plimsoll_http_requests_total{status="5xx",route!="/readyz"}[5m]))
-          / sum by (job, instance) (rate(plimsoll_http_requests_total[5m])) > 0
+          sum by (job, instance) (rate(plimsoll_http_requests_total{status="5xx",route!~"/healthz|/readyz|/startupz"}[5m]))
+          / sum by (job, instance) (rate(plimsoll_http_requests_total{route!~"/healthz|/readyz|/startupz"}[5m])) > 0
         for: 5m
         labels:
           severity: warning

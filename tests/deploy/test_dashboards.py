@@ -181,6 +181,15 @@ def test_the_alerts_pass_their_rule_tests():
     subprocess.run(["promtool", "test", "rules", "alerts.test.yml"], cwd=ALERTS_FILE.parent, check=True)
 
 
+def test_no_alert_or_panel_counts_probes_as_requests():
+    queries = [rule["expr"] for rule in ALERTS.values()]
+    queries += [target["expr"] for panel in PANELS for target in panel["targets"]]
+    for query, probe in itertools.product(queries, ["/healthz", "/readyz", "/startupz"]):
+        for labels in re.findall(r'plimsoll_http_request\w+(\{.*?"\})?', query):
+            route = re.search(r'route(=~?|!~|!=)"(.*?)"', labels)
+            assert route and bool(re.fullmatch(route[2], probe)) == route[1].startswith("!"), query
+
+
 def test_every_query_returns_data(cluster):
     cluster.back_up()
     cluster.deploy()
