@@ -73,7 +73,7 @@ backup:
 # The default is `never` if there are peers.seeds, and otherwise `auto`.
 bootstrap: ""
 
-# Whether `helm upgrade` stops while a pod of this release or a voter of any region is down. `bootstrap: manual` has no check.
+# Whether `helm upgrade` stops while a pod of this release or a voter of any region is down.
 upgradeCheck: true
 
 restore:
@@ -87,14 +87,29 @@ restore:
 
 # DoNotSchedule keeps a pod pending until it can be spread over zones. Use ScheduleAnyway if your machines have no zones.
 zoneSpread: DoNotSchedule
+# With DoNotSchedule: while fewer zones than this have machines, each zone gets only one pod, and the others stay pending.
+# The default is 3, but `helm upgrade` adds none to a release that was installed without it. Kubernetes ignores it by default before 1.28.
+minDomains: null
 
 # For the pods of the nodes.
 resources:
   requests:
     cpu: 250m
     memory: 512Mi
-podAnnotations: {}
 
-# For all pods.
+# For the pods of the jobs that form the ledger, check an upgrade, and back up.
+jobs:
+  # The default is a small request, with the limits of the nodes.
+  resources: {}
+  # These add to the values below, or override them, for example to keep the sidecar of a service mesh out of jobs.
+  podLabels: {}
+  podAnnotations: {}
+
+# For all pods, also those of jobs.
+podLabels: {}
+# Jobs do not get those that begin with prometheus.io/.
+podAnnotations: {}
+# An existing ServiceAccount. Without it, the default one of the namespace.
+serviceAccountName: ""
 nodeSelector: {}
 tolerations: []

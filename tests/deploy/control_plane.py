@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 
 from harness import BINARY, TOKEN, cannot_run, until
-from kubelet import NAMESPACE, PODS, Machine, Network, succeeds, terminate
+from kubelet import EXTERNAL_DNS_PREFIXES, NAMESPACE, PODS, Machine, Network, succeeds, terminate
 
 API = f"/api/v1/namespaces/{NAMESPACE}"
 ISSUER = "https://kubernetes.default.svc.cluster.local"
@@ -237,7 +237,8 @@ class Region(Machine):
                     and spec["selector"].items() <= pod["metadata"]["labels"].items()
                 ):
                     if spec["type"] == "LoadBalancer":
-                        public[notes["external-dns.alpha.kubernetes.io/hostname"]] = self.addresses[name]
+                        (hostname,) = {notes[f"{prefix}/hostname"] for prefix in EXTERNAL_DNS_PREFIXES}
+                        public[hostname] = self.addresses[name]
                     elif pod["spec"]["subdomain"] == service["metadata"]["name"]:
                         local[f"{name}.{pod['spec']['subdomain']}.{NAMESPACE}.svc"] = self.addresses[name]
         if (local, public) != (self.local_names, self.public_names):

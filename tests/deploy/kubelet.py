@@ -16,6 +16,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import tempfile
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
@@ -28,6 +29,11 @@ CHART = ROOT / "deploy/helm"
 NAME = NAMESPACE = "plimsoll"
 PODS = [f"{NAME}-{ordinal}" for ordinal in range(3)]
 BOOTSTRAP = "ConfigMap", f"{NAME}-bootstrap"
+EXTERNAL_DNS_PREFIXES = ["external-dns.kubernetes.io", "external-dns.alpha.kubernetes.io"]
+
+RUNNING = {"phase": "Running", "containerStatuses": [{"name": "plimsoll", "state": {"running": {}}}]}
+# What the chart's lookups find, unless a test says otherwise.
+FOUND = {"isVisible": True, "hasClaims": False, "statefulSet": {}, "pods": dict.fromkeys(PODS, RUNNING)}
 
 ADMIN, BACKUP = f"admin-{TOKEN}", f"backup-{TOKEN}"
 TOKENS = {
@@ -37,23 +43,30 @@ TOKENS = {
 }
 
 
-def helm(*arguments, values):
+def helm(*arguments, values, found=FOUND):
+    """`found` replaces the chart's lookups. With `None` they stay, and are empty, as with Argo CD."""
     if not shutil.which("helm"):
         cannot_run("helm is not on PATH")
     values = {**values, "image": {"repository": "plimsoll", **values.get("image", {})}}
-    command = ["helm", *arguments, CHART, "--namespace", NAMESPACE, "--values", "-"]
-    return subprocess.run(command, input=json.dumps(values), text=True, capture_output=True, check=False)
+    with tempfile.TemporaryDirectory() as folder:
+        chart = shutil.copytree(CHART, Path(folder, NAME))
+        if found:
+            (chart / "templates/_lookups.tpl").write_text(
+                '{{ define "plimsoll.found" }}' + json.dumps(found) + "{{ end }}"
+            )
+        command = ["helm", *arguments, chart, "--namespace", NAMESPACE, "--values", "-"]
+        return subprocess.run(command, input=json.dumps(values), text=True, capture_output=True, check=False)
 
 
-def render_all(values):
-    rendered = helm("template", NAME, values=values)
+def render_all(values, found=FOUND):
+    rendered = helm("template", NAME, values=values, found=found)
     assert rendered.returncode == 0, rendered.stderr
     return [manifest for manifest in yaml.safe_load_all(rendered.stdout) if manifest]
 
 
-def render(values):
+def render(values, found=FOUND):
     """The manifests by kind and name. Of two hooks with one name it has the first: the state during an installation."""
-    return {(found["kind"], found["metadata"]["name"]): found for found in reversed(render_all(values))}
+    return {(one["kind"], one["metadata"]["name"]): one for one in reversed(render_all(values, found))}
 
 
 def pod_templates(manifests):

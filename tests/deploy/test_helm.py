@@ -12,8 +12,11 @@ import yaml
 
 from harness import BINARY, PATIENCE_S, ROOT, until
 from kubelet import (
+    ADMIN,
     BOOTSTRAP,
     CHART,
+    EXTERNAL_DNS_PREFIXES,
+    FOUND,
     NAME,
     PODS,
     TOKENS,
@@ -52,6 +55,9 @@ VARIANTS = {
         "bootstrap": "manual",
         "zoneSpread": "ScheduleAnyway",
         "podAnnotations": {"prometheus.io/scrape": "true"},
+        "podLabels": {"team": "platform"},
+        "serviceAccountName": "plimsoll",
+        "jobs": {"resources": {"limits": {"memory": "1Gi"}}, "podAnnotations": {"mesh": "off"}},
         "nodeSelector": {"disk": "ssd"},
         "tolerations": [{"key": "database", "operator": "Exists"}],
     },
@@ -60,7 +66,7 @@ VARIANTS = {
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_the_manifests_are_valid_and_restricted(variant):
-    linted = helm("lint", "--strict", values=VARIANTS[variant])
+    linted = helm("lint", "--strict", values=VARIANTS[variant], found=None)
     assert linted.returncode == 0, linted.stdout + linted.stderr
     manifests = render(VARIANTS[variant])
     for manifest in render_all(VARIANTS[variant]):
@@ -99,6 +105,15 @@ def test_the_manifests_are_valid_and_restricted(variant):
         ({"replicas": 2}, "replicas"),
         ({"replica": 5}, "replica"),
         ({"bootstrap": False}, "bootstrap"),
+        *(({"upgradeCheck": value}, "upgradeCheck") for value in ["False", "no", "", 0]),
+        *(({name: None}, name) for name in ["replicas", "zoneSpread", "tokensSecret"]),
+        ({"minDomains": 0}, "minDomains"),
+        ({"backup": {**FOLDER, "keep": None}}, "keep"),
+        ({"backup": {**FOLDER, "claim": None}}, "claim"),
+        ({"podLabels": {"app.kubernetes.io/name": "other"}}, "remove it from `podLabels`"),
+        ({"jobs": {"podLabels": {"app.kubernetes.io/component": "node"}}}, "remove it from `podLabels`"),
+        ({"env": [{"name": "ALLOW_BOOTSTRAP", "value": "true"}]}, "remove it from `env`"),
+        ({"config": '"bootstrap" = true'}, "the value `bootstrap`"),
         ({"backup": {"destination": "/backups/plimsoll"}}, "claim"),
         ({"backup": {"destination": "/elsewhere", "claim": "backups"}}, "destination"),
         ({"restore": {"source": "s3://backups/old"}}, "bucketSecret"),
@@ -151,10 +166,68 @@ def test_hooks_allow_a_new_cluster_only_from_the_installation_until_the_ledger_i
 
 def test_a_release_with_seeds_begins_a_cluster_only_if_it_is_told_to():
     joining, first = render(REGION), render({**REGION, "bootstrap": "auto"})
-    for key in [BOOTSTRAP, ("Job", f"{NAME}-ledger")]:
-        assert key in first
-        assert key not in joining
+    assert "data" in first[BOOTSTRAP]
+    assert ("Job", f"{NAME}-ledger") in first
+    assert ("Job", f"{NAME}-ledger") not in joining
     assert BOOTSTRAP[1] not in str(joining["StatefulSet", NAME])
+
+
+@pytest.mark.parametrize(
+    ("values", "found"),
+    [(REGION, FOUND), ({}, {**FOUND, "hasClaims": True}), ({}, None)],
+    ids=["a joining region", "old claims", "empty lookups"],
+)
+def test_an_installation_that_may_not_begin_a_cluster_ends_an_earlier_bootstrap(values, found):
+    (ending,) = (manifest for manifest in render_all(values, found) if manifest["metadata"]["name"] == BOOTSTRAP[1])
+    assert "data" not in ending
+    assert {"pre-install", "post-rollback", "post-delete"} <= set(
+        ending["metadata"]["annotations"]["helm.sh/hook"].split(",")
+    )
+
+
+def test_jobs_take_limits_labels_annotations_and_the_service_account_of_the_nodes():
+    limits = {"cpu": "2", "memory": "2Gi"}
+    values = {"backup": FOLDER, "resources": {"limits": limits}, "serviceAccountName": "own"}
+    values |= {"podLabels": {"team": "a", "mesh": "on"}, "podAnnotations": {"note": "a", "prometheus.io/port": "7171"}}
+    own = {"resources": {"limits": {"memory": "1Gi"}}, "podLabels": {"mesh": "off"}, "podAnnotations": {"note": ""}}
+    inherited, overridden = (pod_templates(render({**values, "jobs": jobs})) for jobs in [None, own])
+    assert inherited.keys() == {"StatefulSet", "Job", "Check", "CronJob"}
+    assert overridden["StatefulSet"] == inherited["StatefulSet"]
+    for kind, pod in inherited.items():
+        assert pod["spec"]["serviceAccountName"] == "own"
+        assert pod["spec"]["containers"][0]["resources"]["limits"] == limits
+        assert pod["metadata"]["labels"].items() >= values["podLabels"].items()
+        assert pod["metadata"]["annotations"]["note"] == "a"
+        assert ("prometheus.io/port" in pod["metadata"]["annotations"]) == (kind == "StatefulSet")
+    for kind in ["Job", "Check", "CronJob"]:
+        pod = overridden[kind]
+        assert pod["spec"]["containers"][0]["resources"] == own["resources"]
+        assert pod["metadata"]["labels"].items() >= {"team": "a", "mesh": "off"}.items()
+        assert pod["metadata"]["annotations"] == own["podAnnotations"]
+
+
+def test_pods_need_three_zones_unless_they_were_placed_without_a_minimum():
+    def zones(stateful_set):
+        return stateful_set["spec"]["template"]["spec"]["topologySpreadConstraints"][0]
+
+    def upgraded(stateful_set, **values):
+        return render(values, {**FOUND, "statefulSet": stateful_set})["StatefulSet", NAME]
+
+    assert zones(render({}, None)["StatefulSet", NAME])["minDomains"] == 3
+    assert "minDomains" not in zones(upgraded({}, zoneSpread="ScheduleAnyway", minDomains=3)), "it would be refused"
+    running = upgraded({}, minDomains=1)
+    assert zones(running)["minDomains"] == 1
+    assert zones(upgraded(running))["minDomains"] == 3
+    del zones(running)["minDomains"]
+    assert "minDomains" not in zones(upgraded(running))
+    assert zones(upgraded(running, minDomains=2))["minDomains"] == 2
+
+
+@pytest.mark.parametrize("given", EXTERNAL_DNS_PREFIXES)
+def test_annotations_for_external_dns_get_both_prefixes(given):
+    peers = {**PEERS, "annotations": {f"{given}/hostname": "paris.example"}}
+    notes = render({**REGION, "peers": peers})["Service", f"{NAME}-peers"]["metadata"]["annotations"]
+    assert notes == {f"{prefix}/hostname": "paris.example" for prefix in EXTERNAL_DNS_PREFIXES}
 
 
 def test_each_pod_of_a_region_is_reached_at_a_name_of_its_certificate():
@@ -164,7 +237,7 @@ def test_each_pod_of_a_region_is_reached_at_a_name_of_its_certificate():
     assert "*.paris.example" in manifests["Certificate", NAME]["spec"]["dnsNames"]
     for pod in [*PODS, f"{NAME}-3"]:
         service = manifests["Service", pod]
-        hostname = {"external-dns.alpha.kubernetes.io/hostname": f"{pod}.paris.example"}
+        hostname = {f"{prefix}/hostname": f"{pod}.paris.example" for prefix in EXTERNAL_DNS_PREFIXES}
         assert service["metadata"]["annotations"] == {**hostname, "internal": "true"}
         assert service["spec"]["selector"] == {"statefulset.kubernetes.io/pod-name": pod}
         assert service["spec"]["publishNotReadyAddresses"]
@@ -251,6 +324,8 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
 
         cluster.secrets["plimsoll-tokens"] = {**TOKENS, "admin": "wrong"}
         assert cluster.start_job("Job").wait(PATIENCE_S) == 2
+        assert cluster.start_job("Check").wait(PATIENCE_S) == 1
+        assert f"cannot ask {PODS[0]} with its admin token" in cluster.log("check", "check").read_text()
 
         cluster.wait_for_directive(PODS[0], "before")
         succeeds(cluster.start_job("CronJob"))
@@ -265,6 +340,32 @@ def test_a_release_forms_its_ledger_and_is_restored_from_its_backup(tmp_path):
             restores_once(cluster)
         assert failing.wait(PATIENCE_S) != 0
         assert "has no such backup" in mistyped.log(PODS[0], "restore").read_text()
+
+
+@pytest.mark.usefixtures("namespaces")
+def test_the_upgrade_check_refuses_while_a_voter_runs_without_its_ledger(tmp_path):
+    values = {"tls": {"secret": "own-tls"}, "config": "drain_s = 0"}
+    # The check asks only pod 0, so that pod 2 is like a voter of another region.
+    manifests = render(values, {**FOUND, "statefulSet": {"spec": {"replicas": 1}}})
+    with Cluster(tmp_path / "new", manifests, {"own-tls": secret_of_plimsoll_tls(tmp_path)}, tmp_path) as cluster:
+        for pod in PODS:
+            cluster.start_node(pod)
+        cluster.wait_for_probes(*PODS)
+        succeeds(cluster.start_job("Job"))
+        cluster.wait_for_ledger()
+        until("the check passes", lambda: cluster.start_job("Check").wait(PATIENCE_S) == 0)
+
+        cluster.stop_node(PODS[2])
+        cluster.spec["containers"][0]["env"].append({"name": "PLIMSOLL_ONLY", "value": "projections"})
+        cluster.start_node(PODS[2])
+        cluster.wait_for_probes(PODS[2])
+        voter = cluster.request(PODS[2], "/cluster", token=ADMIN)["node_id"]
+
+        def is_refused():
+            code = cluster.start_job("Check").wait(PATIENCE_S)
+            return code == 1 and f"The voter {voter} takes no part" in cluster.log("check", "check").read_text()
+
+        until("the check names the voter", is_refused)
 
 
 def restores_once(cluster):
@@ -322,6 +423,7 @@ def test_only_pod_0_begins_a_cluster_and_only_during_the_bootstrap(tmp_path):
     assert f"kubectl delete configmap {name}" in steps
 
     with Cluster(tmp_path / "new", manifests, {"own-tls": secret_of_plimsoll_tls(tmp_path)}, tmp_path) as cluster:
+        cluster.manifests["ConfigMap", name] = {"data": {key: "false"}}
         cluster.start_node(PODS[0])
         cluster.wait_until_waiting(PODS[0])
         cluster.manifests["ConfigMap", name] = {"data": {key: value}}

@@ -42,10 +42,64 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end }}
 
+{{/* The labels and annotations of a job's pod. */}}
+{{- define "plimsoll.jobMetadata" -}}
+{{- $jobs := .Values.jobs | default dict }}
+{{- $annotations := dict }}
+{{- /* A job has no metrics, so a scrape would report a node as down. */}}
+{{- range $key, $value := .Values.podAnnotations }}
+{{- if not (hasPrefix "prometheus.io/" $key) }}{{ $_ := set $annotations $key $value }}{{ end }}
+{{- end -}}
+labels:
+  {{- include "plimsoll.labels" . | nindent 2 }}
+  {{- with mergeOverwrite dict (.Values.podLabels | default dict) ($jobs.podLabels | default dict) }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with mergeOverwrite $annotations ($jobs.podAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The resources of a job's container. Takes the root context, and the CPU and the memory that it requests by default. */}}
+{{- define "plimsoll.jobResources" -}}
+{{- $values := (first .).Values }}
+{{- $default := dict "requests" (dict "cpu" (index . 1) "memory" (index . 2)) }}
+{{- /* A ResourceQuota refuses each container that does not state what it counts. */}}
+{{- with pick (($values.resources).requests | default dict) "ephemeral-storage" }}{{ $_ := merge $default.requests . }}{{ end }}
+{{- with pick (($values.resources).limits | default dict) "cpu" "memory" "ephemeral-storage" }}{{ $_ := set $default "limits" . }}{{ end }}
+{{- ($values.jobs).resources | default $default | toYaml }}
+{{- end }}
+
+{{/* Takes annotations, and gives those for external-dns both prefixes: it reads only the shorter one from its version 0.22 on. */}}
+{{- define "plimsoll.withBothDnsPrefixes" -}}
+{{- $annotations := deepCopy . }}
+{{- range $key, $value := . }}
+{{- if regexMatch "^external-dns(\\.alpha)?\\.kubernetes\\.io/" $key }}
+{{- range list "external-dns.kubernetes.io" "external-dns.alpha.kubernetes.io" }}
+{{- $_ := merge $annotations (dict (printf "%s/%s" . (base $key)) $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toYaml $annotations }}
+{{- end }}
+
+{{/* The least number of zones. Empty if there is none. */}}
+{{- define "plimsoll.minDomains" -}}
+{{- if eq .Values.zoneSpread "DoNotSchedule" }}
+{{- $default := 3 }}
+{{- /* Pods that were placed without a minimum may have their volumes in one zone, and would stay pending with one. */}}
+{{- range include "plimsoll.found" . | fromJson | dig "statefulSet" "spec" "template" "spec" "topologySpreadConstraints" list }}
+{{- if and (eq .topologyKey "topology.kubernetes.io/zone") (eq .whenUnsatisfiable "DoNotSchedule") (not .minDomains) }}{{ $default = "" }}{{ end }}
+{{- end }}
+{{- .Values.minDomains | default $default }}
+{{- end }}
+{{- end }}
+
 {{/* What all pods have in common. */}}
 {{- define "plimsoll.pod" -}}
 # The variables for a Service named plimsoll would look like settings.
 enableServiceLinks: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 securityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -116,6 +170,6 @@ securityContext:
 {{- define "plimsoll.sets" -}}
 {{- $values := (first .).Values }}{{ $setting := last . }}
 {{- /* A key after the first table belongs to that table. */}}
-{{- if regexSplit "(?m)^\\s*\\[" $values.config 2 | first | regexMatch (printf "(?m)^\\s*%s\\s*=" $setting) }}config{{ end }}
+{{- if regexSplit "(?m)^\\s*\\[" $values.config 2 | first | regexMatch (printf "(?m)^\\s*[\"']?%s[\"']?\\s*=" $setting) }}config{{ end }}
 {{- range $values.env }}{{ if eq .name (printf "PLIMSOLL_%s" (upper $setting)) }}env{{ end }}{{ end }}
 {{- end }}

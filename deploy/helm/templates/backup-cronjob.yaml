@@ -14,8 +14,7 @@ spec:
       # A pod that stays pending would block all later backups.
       activeDeadlineSeconds: 72000
       template:
-        metadata:
-          labels: {{- include "plimsoll.labels" . | nindent 12 }}
+        metadata: {{- include "plimsoll.jobMetadata" . | nindent 10 }}
         spec:
           automountServiceAccountToken: false
           {{- include "plimsoll.pod" . | nindent 10 }}
@@ -31,8 +30,7 @@ spec:
                 - secretRef:
                     name: {{ quote . }}
               {{- end }}
-              resources:
-                requests: {cpu: 100m, memory: 128Mi}
+              resources: {{- include "plimsoll.jobResources" (list . "100m" "128Mi") | nindent 16 }}
               volumeMounts:
                 - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
                 {{- if $backup.claim }}

@@ -1,14 +1,11 @@
-{{- /* Pod 0 begins a cluster only if it starts while this ConfigMap has the key `allow`: from the installation until the ledger is formed. */}}
-{{- if eq (include "plimsoll.bootstrap" .) "auto" }}
+{{- /* Pod 0 begins a cluster only if it starts while this ConfigMap has `allow: "true"`: from the installation until the ledger is formed. */}}
+{{- $mode := include "plimsoll.bootstrap" . }}
+{{- $found := include "plimsoll.found" . | fromJson }}
+{{- if or (eq $mode "auto") (and (eq $mode "never") $found.isVisible) }}
 {{- $name := include "plimsoll.name" . }}
-{{- /* The claims of an earlier release may hold a cluster. */}}
-{{- $hasClaims := false }}
-{{- if .Release.IsInstall }}
-{{- range until 10 }}
-{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}{{ $hasClaims = true }}{{ end }}
-{{- end }}
-{{- end }}
-{{- if not $hasClaims }}
+{{- /* The claims of an earlier release may hold a cluster. Argo CD sees none, and runs this hook at every sync. */}}
+{{- $mayBegin := and (eq $mode "auto") $found.isVisible (not $found.hasClaims) }}
+{{- if $mayBegin }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -28,7 +25,8 @@ metadata:
   name: {{ $name }}-bootstrap
   labels: {{- include "plimsoll.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade
+    {{- /* An installation that may not begin a cluster first removes what a failed one has left. */}}
+    helm.sh/hook: {{ if not $mayBegin }}pre-install,{{ end }}post-install,post-upgrade,post-rollback,post-delete
     # After the job that forms the ledger.
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

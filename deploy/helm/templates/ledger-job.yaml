@@ -20,8 +20,7 @@ spec:
   ttlSecondsAfterFinished: 300
   {{- end }}
   template:
-    metadata:
-      labels: {{- include "plimsoll.labels" . | nindent 8 }}
+    metadata: {{- include "plimsoll.jobMetadata" . | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       {{- include "plimsoll.pod" . | nindent 6 }}
@@ -48,8 +47,7 @@ spec:
               done
               {{- end }}
           env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
+          resources: {{- include "plimsoll.jobResources" (list . "10m" "32Mi") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
       volumes: {{- include "plimsoll.tlsVolume" . | nindent 8 }}

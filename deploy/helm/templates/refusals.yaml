@@ -4,11 +4,21 @@
 {{- if not (regexMatch "^[a-z][a-z0-9-]*$" (include "plimsoll.name" .)) }}
 {{- fail "the name of the release must begin with a letter and have no dot, as it becomes the name of a Service" }}
 {{- end }}
-{{- if and .Values.restore.source (regexMatch "(?m)^\\s*engine\\s*=" .Values.config) }}
+{{- if and .Values.restore.source (regexMatch "(?m)^\\s*[\"']?engine[\"']?\\s*=" .Values.config) }}
 {{- fail "a restore does not read `config`: set the engine as PLIMSOLL_ENGINE in `env`" }}
 {{- end }}
 {{- if include "plimsoll.sets" (list . "bootstrap") }}
 {{- fail "the chart decides which pod may begin a cluster: remove the setting from `config` and `env`, and use the value `bootstrap`" }}
+{{- end }}
+{{- range .Values.env }}
+{{- if has .name (list "ALLOW_BOOTSTRAP" "POD_NAME") }}
+{{- fail (printf "the chart decides by %s which pod may begin a cluster: remove it from `env`" .name) }}
+{{- end }}
+{{- end }}
+{{- range $key, $_ := include "plimsoll.nodeLabels" . | fromYaml }}
+{{- if or (hasKey ($.Values.podLabels | default dict) $key) (hasKey (($.Values.jobs).podLabels | default dict) $key) }}
+{{- fail (printf "the Services and the disruption budget select pods by %s: remove it from `podLabels`" $key) }}
+{{- end }}
 {{- end }}
 {{- if and .Values.region (include "plimsoll.sets" (list . "region")) }}
 {{- fail "`region` is set twice: remove it from `config` and `env`" }}

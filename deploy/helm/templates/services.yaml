@@ -20,7 +20,7 @@ metadata:
   name: {{ $name }}-peers
   labels: {{- include "plimsoll.labels" . | nindent 4 }}
   {{- with and (not $peers.loadBalancers) $peers.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
+  annotations: {{- include "plimsoll.withBothDnsPrefixes" . | nindent 4 }}
   {{- end }}
 spec:
   clusterIP: None
@@ -33,14 +33,15 @@ spec:
 {{- if $peers.loadBalancers }}
 {{- range until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" $name . }}
-{{- $hostname := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $peers.domain) }}
+{{- $host := printf "%s.%s" $pod $peers.domain }}
+{{- $hostname := dict "external-dns.kubernetes.io/hostname" $host "external-dns.alpha.kubernetes.io/hostname" $host }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $pod }}
   labels: {{- include "plimsoll.labels" $ | nindent 4 }}
-  annotations: {{- merge $hostname ($peers.annotations | default dict) | toYaml | nindent 4 }}
+  annotations: {{- merge $hostname ($peers.annotations | default dict) | include "plimsoll.withBothDnsPrefixes" | nindent 4 }}
 spec:
   type: LoadBalancer
   publishNotReadyAddresses: true

@@ -26,10 +26,12 @@ spec:
     matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "plimsoll.nodeLabels" . | nindent 8 }}
+      labels:
+        {{- include "plimsoll.nodeLabels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         checksum/config: {{ sha256sum .Values.config | quote }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with omit (.Values.podAnnotations | default dict) "checksum/config" }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: {{ .Values.serviceAccountToken | default false }}
       {{- include "plimsoll.pod" . | nindent 6 }}
@@ -38,6 +40,9 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: {{ .Values.zoneSpread }}
+          {{- with include "plimsoll.minDomains" . }}
+          minDomains: {{ . }}
+          {{- end }}
           labelSelector:
             matchLabels: {{- include "plimsoll.nodeLabels" . | nindent 14 }}
         - topologyKey: kubernetes.io/hostname
@@ -52,7 +57,7 @@ spec:
           command: [tini, --, sh, -c]
           args:
             - |
-              if [ "$POD_NAME" = {{ $name }}-0 ] && [ -n "$ALLOW_BOOTSTRAP" ]; then
+              if [ "$POD_NAME" = {{ $name }}-0 ] && [ "$ALLOW_BOOTSTRAP" = true ]; then
                   exec plimsoll restore "$SOURCE" --if-empty ${BACKUP:+--backup "$BACKUP"}
               fi
           env:
@@ -86,7 +91,7 @@ spec:
           command: [tini, --, sh, -c]
           args:
             - |
-              if [ "$POD_NAME" = {{ $name }}-0 ] && [ -n "$ALLOW_BOOTSTRAP" ]; then
+              if [ "$POD_NAME" = {{ $name }}-0 ] && [ "$ALLOW_BOOTSTRAP" = true ]; then
                   export PLIMSOLL_BOOTSTRAP=true
               fi
               exec plimsoll serve --config /etc/plimsoll/config/plimsoll.toml

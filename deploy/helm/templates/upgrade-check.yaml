@@ -1,10 +1,23 @@
 {{- /* Kubernetes replaces a pod whether or not another one is down. That would stop a second voter, and with it the ledger. */}}
 {{- $name := include "plimsoll.name" . }}
-{{- $isInstalling := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $name) }}
-{{- if and (ne (toString .Values.upgradeCheck) "false") (ne .Values.bootstrap "manual") (not $isInstalling) }}
-{{- $running := dig "spec" "replicas" 3 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
-{{- $pods := list }}
-{{- range until (int (min $running .Values.replicas)) }}{{ $pods = append $pods (include "plimsoll.host" (list $ .)) }}{{ end }}
+{{- $found := include "plimsoll.found" . | fromJson }}
+{{- /* `kubectl apply` and Argo CD would also run the job before the first pod exists. */}}
+{{- if and (ne (toString .Values.upgradeCheck) "false") (or $found.isVisible (ne (include "plimsoll.bootstrap" .) "manual")) }}
+{{- $pods := list }}{{ $stopped := list }}{{ $removed := list }}
+{{- range until (dig "statefulSet" "spec" "replicas" 3 $found | int) }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- /* Only Kubernetes can tell that a pod does not run: one that does not answer may still vote. */}}
+{{- $status := get $found.pods $pod | default dict }}
+{{- $isRunning := eq (get $status "phase") "Running" }}
+{{- range $status.containerStatuses }}
+{{- if and (eq .name "plimsoll") (not (hasKey .state "running")) }}{{ $isRunning = false }}{{ end }}
+{{- end }}
+{{- $isStopped := and $found.isVisible (not $isRunning) }}
+{{- $isRemoved := ge . (int $.Values.replicas) }}
+{{- if $isRemoved }}{{ $removed = append $removed $pod }}{{ end }}
+{{- if not $isStopped }}{{ $pods = append $pods (include "plimsoll.host" (list $ .)) }}
+{{- else if not $isRemoved }}{{ $stopped = append $stopped $pod }}{{ end }}
+{{- end }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -17,8 +30,7 @@ spec:
   backoffLimit: 0
   activeDeadlineSeconds: 240
   template:
-    metadata:
-      labels: {{- include "plimsoll.labels" . | nindent 8 }}
+    metadata: {{- include "plimsoll.jobMetadata" . | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       {{- include "plimsoll.pod" . | nindent 6 }}
@@ -29,35 +41,66 @@ spec:
           command: [tini, --, sh, -c]
           args:
             - |
-              seen= down=
-              for pod in {{ join " " $pods }}; do
-                  cluster=$(timeout 15 plimsoll --url "https://$pod:7171" --output json members)
-                  if echo "$cluster" | grep -q '"ledger":{[^}]*"state":"ready"'; then
-                      seen=$cluster
-                  else
-                      down="$down ${pod%%.*}"
-                  fi
-              done
-              # Without a ledger, or cut off from its quorum, these pods cannot cost it a write.
-              [ -n "$seen" ] || exit 0
-
               refuse() {
                   echo "$1, so an upgrade could stop the ledger. To go on, set upgradeCheck=false."
                   exit 1
               }
+              ids() {
+                  echo "$2" | grep -o "\"$1\":[^]]*" | grep -oE '[0-9a-f]{16}'
+              }
+
+              # An election looks like a lost quorum, but ends within seconds.
+              for pause in 0 5 5; do
+                  sleep $pause
+                  seen= states= silent= absent= removed= down=${STOPPED_PODS:+ $STOPPED_PODS}
+                  for host in {{ join " " $pods }}; do
+                      pod=${host%%.*}
+                      cluster=$(timeout 15 plimsoll --url "https://$host:7171" --output json members) || case $? in
+                          2) refuse "The check cannot ask $pod with its admin token and its CA" ;;
+                          *) silent="$silent $pod" ;;
+                      esac
+                      state=$(echo "$cluster" | grep -o '"ledger":{[^}]*' | grep -o '"state":"[a-z_]*"')
+                      states=$states$state
+                      if [ "$state" = '"state":"ready"' ]; then
+                          seen=$cluster
+                          absent="$absent $(ids absent_voters "$cluster")"
+                      fi
+                      case " $REMOVED_PODS " in
+                          *" $pod "*) removed="$removed $(echo "$cluster" | grep -oE '^\{"node_id":"[0-9a-f]{16}' | grep -oE '[0-9a-f]{16}')" ;;
+                          *) [ "$state" = '"state":"ready"' ] || down="$down $pod" ;;
+                      esac
+                  done
+                  [ -z "$seen$silent" ] && echo "$states" | grep -q -e no_majority -e forming || break
+              done
+
+              if [ -z "$seen" ]; then
+                  [ -z "$silent" ] || refuse "The check gets no answer from$silent"
+                  echo "The ledger is ready at no pod of this release, so the upgrade cannot cost it a write."
+                  exit 0
+              fi
               [ -z "$down" ] || refuse "The ledger is not ready at$down"
-              set -- $(echo "$seen" | grep -o '"voters":[^]]*' | grep -oE '[0-9a-f]{16}')
+              set -- $(ids voters "$seen")
               [ $# -ge 3 ] || refuse "The ledger has fewer than three voters"
               for voter; do
                   # The node that has answered, or a member in any region that is connected to it.
                   echo "$seen" | grep -q -e "^{\"node_id\":\"$voter\"" -e "\"node_id\":\"$voter\"[^}]*\"connected\":true" ||
                       refuse "The voter $voter is not connected"
+                  case $removed in *$voter*) refuse "The voter $voter has not left, and the lower number of replicas removes its pod" ;; esac
               done
-          env: {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
+              # Nodes of 0.1.5 do not report these.
+              set -- $absent
+              [ $# = 0 ] || refuse "The voter $1 takes no part in the ledger"
+          env:
+            - name: STOPPED_PODS
+              value: {{ join " " $stopped | quote }}
+            - name: REMOVED_PODS
+              value: {{ join " " $removed | quote }}
+            {{- include "plimsoll.clientEnv" (list . "admin") | nindent 12 }}
+          resources: {{- include "plimsoll.jobResources" (list . "10m" "32Mi") | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/plimsoll/tls, readOnly: true}
       volumes:
         {{- include "plimsoll.tlsVolume" . | nindent 8 }}
+            # The upgrade may repair an installation that never got its certificate.
+            optional: true
 {{- end }}
