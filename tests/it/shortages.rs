@@ -2,9 +2,10 @@
 //! again, and has everything that it acknowledged.
 
 use std::sync::Mutex;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
+use plimsoll_tests::cluster::until;
 use plimsoll_tests::disk::Disk;
 use plimsoll_tests::machine::{not_run, rounds};
 use plimsoll_tests::node::{Answer, Node, Start};
@@ -75,6 +76,23 @@ fn comes_over(engine: &str, disk: &Disk, begin: impl Fn(), end: impl Fn()) {
 fn comes_over_a_full_disk(engine: &str) {
     let Some(disk) = disk(&format!("a disk that fills up under {engine}"), Disk::new(700)) else { return };
     comes_over(engine, &disk, || disk.take_all(), || disk.make_room());
+}
+
+/// Without a reserve the engine itself meets the full disk, and without the ballast it cannot be reopened.
+#[test]
+fn a_node_whose_sled_has_failed_on_a_full_disk_asks_for_no_requests_until_it_can_read_again() {
+    let Some(disk) = disk("sled that cannot be read", Disk::new(700)) else { return };
+    let data = disk.mount_point().join("data");
+    let node = Start::on(&data).arguments(&["--engine", "sled", "--reserve-mib", "0"]).start().unwrap();
+    post_until(&node, "before", is_accepted);
+    fs::remove_file(data.join("BALLAST")).unwrap();
+    disk.take_all();
+    post_until(&node, "lacking", is_refused);
+    assert_eq!(node.get("/readyz").status, 503);
+    disk.make_room();
+    until("the node asks for requests", || node.get("/readyz").status == 200);
+    assert_eq!(node.get("/cluster").status, 200);
+    post_until(&node, "again", is_accepted);
 }
 
 #[test]

@@ -320,6 +320,11 @@ pub trait Engine: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Whether reads can be relied on. They cannot while the files are reopened, nor in sled and redb after a failed write.
+    fn is_readable(&self) -> bool {
+        true
+    }
+
     /// Free bytes that background work may need at once, in addition to commits.
     fn room_needed(&self) -> u64 {
         0

@@ -78,7 +78,7 @@ impl Blow {
             Self::FullDisk => {
                 disk.make_room();
                 let readiness = || cluster.network.as_client(|| cluster.client(number, BOUND).get("/readyz"));
-                until("the store is open again", || readiness().is_ok_and(|answer| answer.status == 200));
+                until("the store is open again", || readiness().is_ok_and(|answer| answer.json()["ready"] == true));
             }
             Self::PowerCut | Self::Kill => cluster.start(number),
             Self::Cut => cluster.network.mend(),

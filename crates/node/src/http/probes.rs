@@ -71,7 +71,8 @@ async fn healthz(app: App) -> Response {
 )]
 async fn readyz(app: App) -> Response {
     let reason = unready(&app);
-    let status = if reason.is_none_or(serves_reads) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let takes_requests = reason.is_none_or(serves_reads) && app.projections.is_readable();
+    let status = if takes_requests { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     // An event that one node cannot apply may be too much for all of them. They serve projections all the same.
     let reason = reason.or_else(|| ledger_trouble(&app).map(|_| Kind::NotReady));
     uncached_json(status, &Readiness { ready: reason.is_none(), reason: reason.map(Kind::uri), trouble: trouble(&app) })
@@ -171,7 +172,9 @@ pub(crate) fn unready(app: &App) -> Option<Kind> {
         let is_unheard = app.lacks_peer_port || !app.cluster.as_ref().is_none_or(is_heard);
         is_unheard.then_some(Kind::UnderReplicated)
     };
-    decisive([failed(), stopping(), joining(), fenced(), full(), unheard()].into_iter().flatten())
+    let reason = decisive([failed(), stopping(), joining(), fenced(), full(), unheard()].into_iter().flatten());
+    // The store notices a failed engine only at its next check.
+    reason.or_else(|| (!app.projections.is_readable()).then_some(Kind::StorageFailed))
 }
 
 fn is_disk_full(app: &App) -> bool {

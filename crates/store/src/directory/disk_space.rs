@@ -145,6 +145,10 @@ impl Engine for SpaceAwareEngine {
         }
     }
 
+    fn is_readable(&self) -> bool {
+        self.engine.is_readable()
+    }
+
     fn room_needed(&self) -> u64 {
         self.engine.room_needed()
     }

@@ -379,6 +379,10 @@ impl Engine for Fjall {
         })
     }
 
+    fn is_readable(&self) -> bool {
+        self.files.files().is_ok()
+    }
+
     /// The output of the largest compaction, which is written before its input is removed, and a journal.
     fn room_needed(&self) -> u64 {
         let Ok(files) = self.files.files() else { return 0 };

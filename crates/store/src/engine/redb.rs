@@ -28,6 +28,7 @@ use std::fs;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 pub use ::redb::StorageBackend;
@@ -61,6 +62,8 @@ struct Files {
     /// The state after the latest commit. Declared before the database, to be dropped before it.
     view: RwLock<Arc<View>>,
     database: Database,
+    /// Whether a commit or a sync has failed. redb then refuses each read that needs the disk.
+    failed: AtomicBool,
 }
 
 /// Where a database is.
@@ -131,11 +134,15 @@ impl Files {
             Backing::Pages(pages) => over_pages(&**pages, &builder, plane),
         })?;
         let view = catch_panic(|| View::latest(&database, plane))?;
-        Ok(Self { plane, view: RwLock::new(Arc::new(view)), database })
+        Ok(Self { plane, view: RwLock::new(Arc::new(view)), database, failed: AtomicBool::new(false) })
     }
 
     fn view(&self) -> Arc<View> {
         Arc::clone(&self.view.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn noting_failure(&self, write: impl FnOnce() -> Result<(), EngineError>) -> Result<(), EngineError> {
+        catch_panic(write).inspect_err(|_| self.failed.store(true, Ordering::Release))
     }
 
     fn write(&self, batch: Batch) -> Result<(), EngineError> {
@@ -181,12 +188,12 @@ impl Engine for Redb {
 
     fn commit(&self, batch: Batch) -> Result<(), EngineError> {
         let files = self.files.files()?;
-        catch_panic(|| files.write(batch))
+        files.noting_failure(|| files.write(batch))
     }
 
     fn sync(&self) -> Result<(), EngineError> {
         let files = self.files.files()?;
-        catch_panic(|| {
+        files.noting_failure(|| {
             let transaction = files.database.begin_write().map_err(translate)?;
             transaction.commit().map_err(translate)
         })
@@ -206,6 +213,10 @@ impl Engine for Redb {
             }
             Files::open(&self.backing, self.options, self.plane)
         })
+    }
+
+    fn is_readable(&self) -> bool {
+        self.files.files().is_ok_and(|files| !files.failed.load(Ordering::Acquire))
     }
 }
 

@@ -19,6 +19,8 @@
 //!   and by nothing else; it is off, as every group is flushed, and was measured to change nothing: a mix of few
 //!   changing and many resting rows occupies 12 to 14 times its size with it and without, even writes 4 times.
 //! - A failed write of the log may wake no thread that waits for it, and closing panics if its sync fails: see `watchdog`.
+//! - Reads write too, as they split and merge pages. After a failed write of the log, any read may fail, also one that a commit would
+//!   depend on. So no commit need ever meet the failure, and [`Engine::check`] looks for it.
 //! - A failed write of a blob leaves a gap in the log, and no flush ends after it: see `closing`.
 //! - A damaged directory makes it panic, in `open` and in reads. Both are contained here and told as damage.
 //! - The lock is `flock` on `db`, and a failure to get it is told as text. Dropped handles may hold it for a moment
@@ -236,6 +238,16 @@ impl Engine for Sled {
             drop_page_cache(&self.directory)?;
             Files::open(&self.directory, self.options)
         })
+    }
+
+    fn check(&self) -> Result<(), EngineError> {
+        let files = self.files.files()?;
+        files.fenced(|| files.database.context.global_error().map_err(translate))
+    }
+
+    fn is_readable(&self) -> bool {
+        let Ok(files) = self.files.files() else { return false };
+        !files.failed.load(Ordering::Acquire) && files.database.context.global_error().is_ok()
     }
 }
 

@@ -19,6 +19,11 @@ impl Projections {
         self.progress().failure
     }
 
+    /// Whether reads work. A store that refuses writes may still serve them.
+    pub fn is_readable(&self) -> bool {
+        self.engine.is_readable()
+    }
+
     /// Tells all waiters when the disk hangs, which the blocked writer cannot do itself, and takes that back when the disk responds. It
     /// never ends. A writer that runs as tasks does not need it.
     pub async fn watch_disk(self) {

@@ -1,6 +1,6 @@
 //! sled on a disk that begins to fail.
 
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::symlink;
 use std::sync::{Arc, mpsc};
 
@@ -20,12 +20,17 @@ fn put(engine: &Sled, key: &[u8]) {
     engine.commit(batch).unwrap();
 }
 
+/// Makes sled's log a file in memory, where writes fail once it is sealed.
+fn log_in_memory(folder: &Path) -> OwnedFd {
+    let log = memfd_create("db", MemfdFlags::ALLOW_SEALING).unwrap();
+    symlink(format!("/proc/self/fd/{}", log.as_raw_fd()), folder.join("db")).unwrap();
+    log
+}
+
 #[test]
 fn a_sync_that_waits_for_a_failing_write_ends_and_the_engine_can_be_reopened() {
-    // The log is a file in memory, where writes fail once it is sealed.
     let folder = tempfile::tempdir().unwrap();
-    let (log, path) = (memfd_create("db", MemfdFlags::ALLOW_SEALING).unwrap(), folder.path().join("db"));
-    symlink(format!("/proc/self/fd/{}", log.as_raw_fd()), &path).unwrap();
+    let (log, path) = (log_in_memory(folder.path()), folder.path().join("db"));
     let engine = Arc::new(Sled::open(folder.path(), OPTIONS).unwrap());
     put(&engine, b"before");
     engine.sync().unwrap();
@@ -49,6 +54,25 @@ fn a_sync_that_waits_for_a_failing_write_ends_and_the_engine_can_be_reopened() {
     assert!(engine.get(Table::Head, b"before").unwrap().is_some());
     put(&engine, b"after");
     engine.sync().unwrap();
+}
+
+#[test]
+fn a_failed_write_of_a_reader_is_noticed_without_a_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = log_in_memory(folder.path());
+    let engine = Sled::open(folder.path(), OPTIONS).unwrap();
+    put(&engine, b"before");
+    engine.sync().unwrap();
+    fcntl_add_seals(&log, SealFlags::WRITE).unwrap();
+    assert!(engine.is_readable() && engine.check().is_ok());
+
+    // This is how a reader writes when it splits a page.
+    let files = engine.files.files().unwrap();
+    let sled_log = &files.database.context.pagecache.log;
+    let page = sled_log.reserve(LogKind::Skip, BATCH_MANIFEST_PID, &BatchManifest::default(), &::sled::pin()).unwrap();
+    sled_log.make_stable(page.abort().unwrap().0).unwrap_err();
+    assert!(!engine.is_readable());
+    assert!(matches!(engine.check(), Err(EngineError::Io(_))));
 }
 
 #[test]
