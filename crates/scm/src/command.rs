@@ -33,11 +33,14 @@ pub const REMOVED_VARIABLES: [&str; 16] = [
     "GIT_WORK_TREE",
 ];
 
-const VARIABLES: [(&str, &str); 9] = [
+const VARIABLES: [(&str, &str); 11] = [
     // Git does not search for a repository around the current directory.
     ("GIT_DIR", "/dev/null"),
     ("GIT_DEFAULT_REF_FORMAT", "files"),
     ("GIT_NO_LAZY_FETCH", "1"),
+    // Replace refs and grafts rewrite the history of one clone, and a fetch does not bring them.
+    ("GIT_NO_REPLACE_OBJECTS", "1"),
+    ("GIT_GRAFT_FILE", ""),
     ("LC_ALL", "C"),
     ("GIT_TERMINAL_PROMPT", "0"),
     ("GIT_ASKPASS", ""),
@@ -72,6 +75,13 @@ const NOISE: [&str; 9] = [
 
 /// About as much as the ledger keeps of an error.
 const ERROR_LINES_MAX: usize = 8;
+
+fn is_bare(folder: &Path) -> bool {
+    !folder.ends_with(".git")
+        && folder.join("HEAD").is_file()
+        && folder.join("objects").is_dir()
+        && folder.join("refs").is_dir()
+}
 
 pub(crate) struct GitCommand {
     /// The program with the options that precede the subcommand.
@@ -132,7 +142,13 @@ impl GitCommand {
 
     /// Lets git search for the repository from `folder` upwards.
     pub(crate) fn around(mut self, folder: &Path) -> Self {
-        self.command.env_remove("GIT_DIR").current_dir(folder);
+        self.command.current_dir(folder);
+        // With `safe.bareRepository=explicit`, git does not find a bare repository by itself.
+        if is_bare(folder) {
+            self.command.env("GIT_DIR", ".");
+        } else {
+            self.command.env_remove("GIT_DIR");
+        }
         self
     }
 

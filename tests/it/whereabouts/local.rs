@@ -75,3 +75,19 @@ fn the_errors_without_a_node_and_without_a_clone_say_what_to_do() {
         assert!(in_folder(&trunk, "temporary", &[command, "--local", "v1"]).remarks.contains("needs a git clone"));
     }
 }
+
+#[test]
+fn replace_refs_are_ignored_and_a_bare_clone_is_read_where_git_would_not_look_for_one() {
+    let trunk = Trunk::empty();
+    trunk.commit("Keep the cart (#7)");
+    let head = trunk.commit("Round each line (#8)");
+    trunk.git(&["replace", "--graft", &head]);
+    assert_says(&trunk, "web", &["where", "--local", "HEAD~"], &["web#7"]);
+
+    trunk.git(&["clone", "--bare", ".", text(&trunk.path("bare.git"))]);
+    trunk.write("gitconfig", "[safe]\nbareRepository = explicit\n");
+    let mut asking = command(NOWHERE, &["where", "--local", "7"]);
+    asking.current_dir(trunk.path("bare.git")).env("GIT_CONFIG_GLOBAL", trunk.path("gitconfig"));
+    let run = finish(asking, "");
+    assert_eq!(run.code, 0, "{run:?}");
+}
