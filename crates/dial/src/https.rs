@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{CertificateError, ClientConfig, RootCertStore};
 use rustls_native_certs::CertificateResult;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
@@ -97,6 +97,35 @@ impl Https {
     {
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        self.tls.connect(name, stream).await
+        self.tls.connect(name, stream).await.map_err(explained)
+    }
+}
+
+/// `openssl req -x509` makes the certificate of an authority. Other clients accept it from a server, and rustls has no words for it.
+fn explained(error: io::Error) -> io::Error {
+    let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    let Some(rustls::Error::InvalidCertificate(CertificateError::Other(other))) = of_tls else { return error };
+    if other.0.downcast_ref::<webpki::Error>() != Some(&webpki::Error::CaUsedAsEndEntity) {
+        return error;
+    }
+    let cause = "the server's certificate is that of an authority (CA:TRUE), as self-signed certificates often are: make it \
+                 again with `-addext basicConstraints=critical,CA:FALSE`, or let an authority sign it";
+    io::Error::new(error.kind(), cause)
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::OtherError;
+
+    use super::*;
+
+    #[test]
+    fn a_server_with_the_certificate_of_an_authority_is_explained_and_other_errors_stay() {
+        let of_certificate = |error| {
+            let error = CertificateError::Other(OtherError(Arc::new(error)));
+            explained(io::Error::other(rustls::Error::InvalidCertificate(error))).to_string()
+        };
+        assert!(of_certificate(webpki::Error::CaUsedAsEndEntity).contains("CA:FALSE"));
+        assert!(of_certificate(webpki::Error::MalformedExtensions).contains("MalformedExtensions"));
     }
 }
