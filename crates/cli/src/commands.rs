@@ -24,8 +24,8 @@ use crate::{
     whereabouts,
 };
 
-/// A user waits for the prompt, or a script that reads exit code 3: a node that is not there is given a few seconds, one that says when to
-/// come back a minute.
+/// A user waits for the prompt, or a script that reads exit code 3: an address where no server listens is given a few seconds, and any other
+/// failure a minute.
 const PATIENCE: RetryPolicy = RetryPolicy {
     base: Duration::from_millis(100),
     cap: Duration::from_secs(10),

@@ -32,7 +32,8 @@ pub(crate) struct Global {
     /// The format of results and errors: text for people, json for programs.
     #[arg(long, global = true, value_enum, default_value_t = Format::Text, help_heading = GLOBAL)]
     pub(crate) output: Format,
-    /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command tries again for up to a minute.
+    /// The timeout of one attempt, up to 3600 seconds. After a temporary failure, a command tries again for up to a minute; if no
+    /// server has accepted a connection, for some seconds. `undelete` tries for 25 seconds, `backup` for two minutes, and `import` for five.
     #[arg(long, global = true, default_value = "10", value_name = "SECONDS", value_parser = seconds, help_heading = GLOBAL)]
     pub(crate) timeout: Duration,
 }
@@ -66,7 +67,7 @@ impl Global {
 
     /// The client these options describe. It prints a notice when it switches to another node.
     pub(crate) fn client(&self, retry: RetryPolicy, notices: Notices) -> Result<Client, Failure> {
-        let mut builder = Client::builder_of(&self.url).timeout(self.timeout).retry(retry);
+        let mut builder = Client::builder_of(&self.url).timeout(self.timeout).retry(retry).retry_for_whole_budget();
         let waits = notices.clone();
         builder = builder.on_switch(move |switch| notices.switched(switch)).on_retry(move |retry| waits.retries(retry));
         // A connection is given less, so that "cannot connect" is told from "does not answer".

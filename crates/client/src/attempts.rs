@@ -1,5 +1,6 @@
 //! Tracks the attempts of one request, and decides whether a retry is safe.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use plimsoll_wire::problem::Kind;
@@ -9,7 +10,7 @@ use crate::attempt_order::{AttemptOrder, Next, Reach, Situation};
 use crate::call::{Shared, pause};
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Cause, Error, Failure, Outcome};
-use crate::retry::RetryPolicy;
+use crate::retry::{AttemptsLimit, RetryPolicy};
 
 /// Which failed attempts may be followed by another, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,6 +95,9 @@ impl Attempts {
         shared: &Shared,
     ) -> Next {
         self.failed += 1;
+        if !matches!(failure.cause, Cause::Connect(_)) {
+            shared.pool.note_connection();
+        }
         let may_have_expired = failure.cause.is_unauthenticated() && !self.was_unauthenticated;
         self.was_unauthenticated = failure.cause.is_unauthenticated();
         if may_have_expired && shared.pool.transport(at).renews_token() {
@@ -102,7 +106,7 @@ impl Attempts {
         let Some(reach) = reach else { return Next::GiveUp };
         let situation = Situation {
             order: &shared.pool.order(),
-            policy: self.policy.unwrap_or(shared.retry),
+            policy: self.policy_now(shared),
             now: Instant::now(),
             elapsed: self.elapsed(),
             draw: shared.jitter.draw(),
@@ -112,6 +116,16 @@ impl Attempts {
             shared.pool.retries(at, failure, self.elapsed() + after);
         }
         next
+    }
+
+    fn policy_now(&self, shared: &Shared) -> RetryPolicy {
+        let policy = self.policy.unwrap_or(shared.retry);
+        let retries = policy.attempts_max > NonZeroU32::MIN;
+        if retries && shared.pool.has_connected() && shared.attempts_limit == AttemptsLimit::UntilConnected {
+            RetryPolicy { attempts_max: NonZeroU32::MAX, ..policy }
+        } else {
+            policy
+        }
     }
 
     fn reach(&self, cause: &Cause, repeat: Repeat) -> Option<Reach> {

@@ -15,7 +15,7 @@ use crate::endpoint::Endpoint;
 use crate::endpoint_choice::ENDPOINTS_MAX;
 use crate::endpoint_pool::{EndpointPool, Observers, Switch};
 use crate::error::ConfigError;
-use crate::retry::{Retry, RetryPolicy};
+use crate::retry::{AttemptsLimit, Retry, RetryPolicy};
 use crate::transport::Transport;
 use plimsoll_dial::https::Https;
 
@@ -29,6 +29,7 @@ pub struct Builder {
     timeout: Duration,
     connect_timeout: Duration,
     retry: RetryPolicy,
+    attempts_limit: AttemptsLimit,
     seed: Option<u64>,
     connect: Arc<dyn Connect>,
     read_your_writes: Option<Duration>,
@@ -55,6 +56,7 @@ impl Builder {
             timeout: TIMEOUT_DEFAULT,
             connect_timeout: CONNECT_TIMEOUT_DEFAULT,
             retry: RetryPolicy::default(),
+            attempts_limit: AttemptsLimit::Always,
             seed: None,
             connect: Arc::new(Tcp),
             read_your_writes: None,
@@ -147,6 +149,14 @@ impl Builder {
         self
     }
 
+    /// Retries until the policy's budget is spent, however many attempts that takes, once a server has accepted a connection of this client. So a request
+    /// outlasts a restart behind a reverse proxy, and still fails soon at a wrong address. [`RetryPolicy::never`] stays as it is.
+    #[must_use]
+    pub const fn retry_for_whole_budget(mut self) -> Self {
+        self.attempts_limit = AttemptsLimit::UntilConnected;
+        self
+    }
+
     /// The seed for the jitter of delays: the same seed gives the same delays. The default is a new seed in each
     /// process; a simulation has to set it.
     #[must_use]
@@ -182,7 +192,14 @@ impl Builder {
             |(url, endpoint)| Arc::new(Transport::new(url, endpoint, connector.clone(), credential.clone()));
         let transports = endpoints.into_iter().map(transport).collect();
         let pool = EndpointPool::new(transports, self.timeout, self.observers);
-        Ok(Client::new(pool, self.timeout, self.retry, SplitMix64::new(seed), self.read_your_writes))
+        Ok(Client::new(
+            pool,
+            self.timeout,
+            self.retry,
+            self.attempts_limit,
+            SplitMix64::new(seed),
+            self.read_your_writes,
+        ))
     }
 }
 

@@ -18,7 +18,7 @@ use crate::endpoint_choice::EndpointIndex;
 use crate::endpoint_pool::EndpointPool;
 use crate::error::{Cause, Error, Failure, Outcome};
 use crate::recent_writes::{RecentWrites, Written};
-use crate::retry::RetryPolicy;
+use crate::retry::{AttemptsLimit, RetryPolicy};
 use crate::route::{Affinity, Route};
 use crate::transport::{empty_body, header_value, read_body, read_refusal, whole_body};
 
@@ -37,6 +37,7 @@ pub(crate) struct Shared {
     pub(crate) pool: EndpointPool,
     pub(crate) timeout: Duration,
     pub(crate) retry: RetryPolicy,
+    pub(crate) attempts_limit: AttemptsLimit,
     pub(crate) jitter: SplitMix64,
     pub(crate) read_your_writes: Option<Duration>,
     recent_writes: Mutex<RecentWrites>,
@@ -119,11 +120,12 @@ impl Client {
         pool: EndpointPool,
         timeout: Duration,
         retry: RetryPolicy,
+        attempts_limit: AttemptsLimit,
         jitter: SplitMix64,
         read_your_writes: Option<Duration>,
     ) -> Self {
         let recent_writes = Mutex::default();
-        let shared = Arc::new(Shared { pool, timeout, retry, jitter, read_your_writes, recent_writes });
+        let shared = Arc::new(Shared { pool, timeout, retry, attempts_limit, jitter, read_your_writes, recent_writes });
         Self { shared, affinity: Affinity::Any, position: None, ack: None }
     }
 
@@ -153,9 +155,10 @@ impl Client {
     /// its own, which is empty. `None` where no endpoint is kept.
     #[must_use]
     pub fn narrowed(&self, keep: impl Fn(&str) -> bool) -> Option<Self> {
-        let Shared { pool, timeout, retry, jitter, read_your_writes, .. } = self.shared();
+        let Shared { pool, timeout, retry, attempts_limit, jitter, read_your_writes, .. } = self.shared();
         let pool = pool.narrowed(*timeout, keep)?;
-        let narrowed = Self::new(pool, *timeout, *retry, SplitMix64::new(jitter.draw()), *read_your_writes);
+        let narrowed =
+            Self::new(pool, *timeout, *retry, *attempts_limit, SplitMix64::new(jitter.draw()), *read_your_writes);
         Some(Self { shared: narrowed.shared, ..self.clone() })
     }
 

@@ -11,6 +11,7 @@
 //! look, and with the client.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -72,6 +73,8 @@ pub(crate) struct EndpointPool {
     shared: Arc<SharedChoice>,
     survey: Mutex<Option<AbortHandle>>,
     probe_timeout: Duration,
+    /// Whether a server has ever accepted a connection for a request.
+    has_connected: AtomicBool,
 }
 
 /// The state that the pool shares with the survey task.
@@ -87,7 +90,7 @@ impl EndpointPool {
         let choice = watch::Sender::new(EndpointChoice::new(transports.len()));
         let probe_timeout = timeout.min(PROBE_TIMEOUT_MAX);
         let shared = Arc::new(SharedChoice { choice, urls, observers });
-        Self { transports, shared, survey: Mutex::default(), probe_timeout }
+        Self { transports, shared, survey: Mutex::default(), probe_timeout, has_connected: AtomicBool::new(false) }
     }
 
     /// The same endpoints as far as `keep` keeps them, with nothing known about them; `None` where none is left.
@@ -151,9 +154,18 @@ impl EndpointPool {
 
     /// Takes note that a request succeeded at an endpoint.
     pub(crate) fn succeeded(&self, at: EndpointIndex) {
+        self.note_connection();
         if !self.shared.choice.borrow().is_up(at) {
             self.shared.note(|choice| choice.succeeded(at, Instant::now()), || SwitchReason::Nearer);
         }
+    }
+
+    pub(crate) fn note_connection(&self) {
+        self.has_connected.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_connected(&self) -> bool {
+        self.has_connected.load(Ordering::Relaxed)
     }
 
     fn begin_survey_if_due(&self) {

@@ -64,6 +64,14 @@ impl RetryPolicy {
     }
 }
 
+/// When [`RetryPolicy::attempts_max`] ends a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AttemptsLimit {
+    Always,
+    /// Only while no server has accepted a connection.
+    UntilConnected,
+}
+
 /// A failed request that is about to be retried.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

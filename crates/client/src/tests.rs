@@ -112,6 +112,22 @@ async fn a_post_survives_refused_and_broken_connections_silence_and_failures() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn with_the_whole_budget_a_post_outlasts_a_proxy_but_not_an_address_where_nothing_listens() {
+    let post = async |script: Vec<Reply>| {
+        let policy = RetryPolicy { attempts_max: 2.try_into().unwrap(), ..RetryPolicy::default() };
+        let client = Node::new(script).client_of(|builder| builder.retry(policy).retry_for_whole_budget());
+        client.post_transition(&transition(), &PostOptions::default()).await
+    };
+    let restart = [Reply::empty(502), Reply::empty(502), Reply::Refuse, Reply::Refuse, Reply::json(200, &accepted())];
+    assert!(post(restart.into()).await.is_ok());
+    assert_eq!(post(vec![Reply::Refuse, Reply::Refuse]).await.unwrap_err().attempts(), 2);
+
+    let began = Instant::now();
+    post((0..1_000).map(|_| Reply::empty(502)).collect()).await.unwrap_err();
+    assert_eq!(began.elapsed().as_secs(), RetryPolicy::default().budget.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refusal_is_not_repeated() {
     for kind in [
         Kind::InvalidField,
