@@ -411,10 +411,38 @@ fn a_backup_is_restored_although_the_clock_of_its_node_was_ahead() {
     assert_eq!(copy.get("/projections/spec").json(), node.get("/projections/spec").json());
 }
 
-/// A later version has to restore what this one has written. `PLIMSOLL_GOLDEN=write` writes the backup only if it is missing.
+#[test]
+fn a_backup_has_format_2_as_soon_as_it_has_a_record_that_the_first_release_with_backups_cannot_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let format_of = |node: &Node, name: &str| {
+        let backups = folder.path().join(name);
+        succeeds(&operate(&node.url, &["backup", text(&backups)]));
+        let manifest = fs::read_dir(backups.join("backups")).unwrap().next().unwrap().unwrap().path();
+        serde_json::from_slice::<Value>(&fs::read(manifest).unwrap()).unwrap()["format"].clone()
+    };
+    let [posted, deployed] = ["posted", "deployed"].map(|name| Start::on(&folder.path().join(name)).start().unwrap());
+    assert_eq!(send(&posted, "PUT", "/directives/login", &json!({"goal": "Log in."})).status, 201);
+    assert_eq!(format_of(&posted, "of-a-directive"), 1);
+    assert_eq!(posted.post(&transition("spec", "1", "draft", &[])).status, 201);
+    assert_eq!(format_of(&posted, "of-an-author"), 2);
+    let report = json!({"commit": "acme/web@4f1c2e9", "deployed_at": "2026-01-01T00:00:00Z"});
+    assert_eq!(send(&deployed, "PUT", "/environments/production", &report).status, 200);
+    assert_eq!(format_of(&deployed, "of-a-deployment"), 2);
+}
+
 #[test]
 fn golden_backup_of_format_1_is_restored() {
-    let (golden, folder) = (root().join("tests/golden/backup/format-1"), tempfile::tempdir().unwrap());
+    restore_golden_backup("format-1");
+}
+
+#[test]
+fn golden_backup_of_format_2_is_restored() {
+    restore_golden_backup("format-2");
+}
+
+/// A later version has to restore what this one has written. `PLIMSOLL_GOLDEN=write` writes the backup only if it is missing.
+fn restore_golden_backup(format: &str) {
+    let (golden, folder) = (root().join("tests/golden/backup").join(format), tempfile::tempdir().unwrap());
     if !golden.exists() && env::var("PLIMSOLL_GOLDEN").is_ok_and(|mode| mode == "write") {
         let node = Start::on(&folder.path().join("data")).start().unwrap();
         fill(&node, folder.path(), 1_000, 4_200);

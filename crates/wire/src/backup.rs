@@ -11,8 +11,51 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
+use crate::record::ledger::{Entry, decode_entry};
+use crate::record::v1::needs_format_5;
 
-pub const FORMAT: u32 = 1;
+/// The newest format. It has the layout of the first, and says that the backup has records that 0.1.3 does not know.
+pub const FORMAT: u32 = 2;
+
+/// The format of a backup that each release from 0.1.3 on can restore.
+pub const FIRST_FORMAT: u32 = 1;
+
+/// The types of events that the first format knows.
+const FIRST_EVENTS: [&str; 33] = [
+    "v1.command.found_done",
+    "v1.directive.retired",
+    "v1.directive.written",
+    "v1.environment.deleted",
+    "v1.environment.deployed",
+    "v1.file.ingested",
+    "v1.files.dropped",
+    "v1.package.created",
+    "v1.package.deleted",
+    "v1.package.expired",
+    "v1.package.finalized",
+    "v1.package.restored",
+    "v1.parts.dropped",
+    "v1.pull_request.merge_reported",
+    "v1.pull_request.reported",
+    "v1.pull_request.seen",
+    "v1.queue.attempt_finished",
+    "v1.queue.attempt_progressed",
+    "v1.queue.attempt_taken",
+    "v1.queue.configured",
+    "v1.queue.ingested",
+    "v1.queue.line_updated",
+    "v1.queue.promotion_reported",
+    "v1.queue.source_reported",
+    "v1.queue.webhook_advanced",
+    "v1.retention.extended",
+    "v1.retention.held",
+    "v1.retention.released",
+    "v1.upload.begun",
+    "v1.upload.continued",
+    "v1.upload.ended",
+    "v2.file.ingested",
+    "v2.pull_request.reported",
+];
 
 /// The size of each piece of a file but the last.
 pub const PIECE_BYTES: u64 = 4 << 20;
@@ -20,7 +63,7 @@ pub const PIECE_BYTES: u64 = 4 << 20;
 /// The table of contents of one backup, as JSON. Objects are named as `blake3:` and 64 hex digits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// [`FORMAT`].
+    /// The lowest format that has all its records.
     pub format: u32,
     /// The state of the node that was saved.
     pub point: BackupPoint,
@@ -55,6 +98,24 @@ pub struct SavedFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("a record is cut short")]
 pub struct Truncated;
+
+/// The lowest format that can have a fact.
+pub fn format_of_fact(record: &[u8]) -> u32 {
+    if needs_format_5(record) { FORMAT } else { FIRST_FORMAT }
+}
+
+/// The lowest format that can have an entry of the ledger's log.
+pub fn format_of_entry(record: &[u8]) -> u32 {
+    match decode_entry(record) {
+        Ok(Entry::Text(_)) => FIRST_FORMAT,
+        Ok(Entry::Events(events))
+            if events.iter().all(|(_, event)| FIRST_EVENTS.contains(&&*event.kind.event_type)) =>
+        {
+            FIRST_FORMAT
+        }
+        Ok(Entry::Events(_)) | Err(_) => FORMAT,
+    }
+}
 
 /// Writes each record after its length, which has four bytes, big-endian.
 ///

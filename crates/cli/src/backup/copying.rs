@@ -6,7 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use plimsoll_client::wire::backup::{FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant};
+use plimsoll_client::wire::backup::{
+    FIRST_FORMAT, FORMAT, Manifest, PIECE_BYTES, SavedFile, SavedTenant, decode_records, format_of_entry,
+    format_of_fact,
+};
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Digest, Error};
@@ -37,6 +40,8 @@ pub(super) struct Saver<'a> {
     /// The contents that the cluster has lost, and an earlier backup had.
     pub(super) rescued: RefCell<BTreeSet<String>>,
     pub(super) written_bytes: Cell<u64>,
+    /// The lowest format that has all records so far.
+    format: Cell<u32>,
 }
 
 impl<'a> Saver<'a> {
@@ -55,6 +60,7 @@ impl<'a> Saver<'a> {
             files: RefCell::default(),
             rescued: RefCell::default(),
             written_bytes: Cell::new(0),
+            format: Cell::new(FIRST_FORMAT),
         }
     }
 
@@ -77,7 +83,7 @@ impl<'a> Saver<'a> {
                 tenants => {
                     let tenants = tenants?;
                     self.save_facts(&point, &mut cursor, &mut facts).await?;
-                    return Ok(Manifest { format: FORMAT, point, facts, tenants });
+                    return Ok(Manifest { format: self.format.get(), point, facts, tenants });
                 }
             }
         }
@@ -95,6 +101,7 @@ impl<'a> Saver<'a> {
             let page =
                 self.client.backup_facts(point, *cursor).await.map_err(Failure::request("read the transitions"))?;
             if !page.records.is_empty() {
+                self.raise_format(&page.records, format_of_fact)?;
                 objects.push(self.put(page.records).await?);
             }
             *cursor = page.cursor;
@@ -102,6 +109,15 @@ impl<'a> Saver<'a> {
                 return Ok(());
             }
         }
+    }
+
+    /// So an older release refuses the backup at once, also with `restore --check`, if it could not restore it.
+    fn raise_format(&self, records: &[u8], format_of: fn(&[u8]) -> u32) -> Result<(), Failure> {
+        if self.format.get() < FORMAT {
+            let records = decode_records(records).context("the node has sent a damaged page")?;
+            self.format.set(records.into_iter().map(format_of).fold(self.format.get(), u32::max));
+        }
+        Ok(())
     }
 
     async fn save_ledger(&self, point: &BackupPoint) -> Result<Vec<SavedTenant>, Failure> {
@@ -133,6 +149,7 @@ impl<'a> Saver<'a> {
             if page.cursor <= cursor {
                 return Err(anyhow!("the node lacks event {} of the tenant {}", cursor + 1, tenant.name).into());
             }
+            self.raise_format(&page.records, format_of_entry)?;
             objects.push(self.put(page.records).await?);
             cursor = page.cursor;
         }

@@ -305,6 +305,11 @@ fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields
     decode_first(if is_v3(value) { v3::SCHEMA } else { SCHEMA }, value)
 }
 
+/// Whether a fact needs store format 5, which releases before 0.1.5 cannot read.
+pub fn needs_format_5(fact: &[u8]) -> bool {
+    is_v3(fact)
+}
+
 /// Reads only a fact's tenant, so that a reader can skip the facts of others.
 pub fn decode_fact_tenant(value: &[u8]) -> Result<TenantId, RecordError> {
     Ok(TenantId::parse(decode_start_of_fact::<String>(value)?)?)
@@ -392,6 +397,22 @@ pub fn encode_watermark(watermark: StoredWatermark) -> Vec<u8> {
 }
 
 pub fn decode_watermark(value: &[u8]) -> Result<StoredWatermark, RecordError> {
+    decode(SCHEMA, value)
+}
+
+/// The time from one start of a node that runs alone to the next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredRun {
+    pub id: u64,
+    /// The sequence of the last change before it.
+    pub after: u64,
+}
+
+pub fn encode_runs(runs: &[StoredRun]) -> Vec<u8> {
+    encode(SCHEMA, &runs)
+}
+
+pub fn decode_runs(value: &[u8]) -> Result<Vec<StoredRun>, RecordError> {
     decode(SCHEMA, value)
 }
 
