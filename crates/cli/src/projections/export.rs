@@ -1,11 +1,10 @@
 //! `plimsoll export`: writes what a data directory has as files to import. No node runs on it meanwhile.
 
-use std::iter::once;
 use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_node::EngineKind;
-use plimsoll_node::export::{ExportError, Exported, export as export_directory};
+use plimsoll_node::export::{ExportError, Exported, export as export_directory, lists_of_retired};
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -33,9 +32,19 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
     own_files::keep(data_dir);
     let exporting = async { export_directory(data_dir, *engine, folder).await.map_err(|error| failure(&error)) };
     let Exported { transitions, files } = block_on(exporting)?;
-    printer.answer(&json!({"transitions": transitions, "files": files}), || {
-        let files = files.iter().map(|file| format!("  {}", file.display()));
-        once(format!("exported {transitions} transitions")).chain(files).collect::<Lines>()
+    let retired =
+        lists_of_retired(folder).map_err(|source| failure(&ExportError::Write { path: folder.clone(), source }))?;
+    printer.answer(&json!({"transitions": transitions, "files": files, "retired_files": retired}), || {
+        let listed = |file: &PathBuf| format!("  {}", file.display());
+        let mut lines = vec![format!("exported {transitions} transitions")];
+        lines.extend(files.iter().map(listed));
+        if !retired.is_empty() {
+            lines.push(
+                "An import retires nothing. These files name the retired artifacts, for `plimsoll delete`:".to_owned(),
+            );
+            lines.extend(retired.iter().map(listed));
+        }
+        lines.into_iter().collect::<Lines>()
     })
 }
 

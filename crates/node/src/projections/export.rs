@@ -1,7 +1,8 @@
 //! Exports the transitions of a stopped node as files for `plimsoll import`, to move them to another cluster, engine or product.
 //!
 //! An import stamps anew, in the order of its lines. So they are in the order of their stamps, whatever the order in which this node got
-//! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out.
+//! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out,
+//! and a list for each tenant names the retired artifacts.
 //!
 //! If a transition of an artifact has an `occurred_at`, all of that artifact get one: a new stamp would put the others after it.
 
@@ -43,6 +44,10 @@ const OPEN_MAX: usize = 64;
 /// The folder of an export that is not complete, in that of the export.
 const UNFINISHED: &str = "unfinished";
 
+/// The extensions of a tenant's transitions, and of its list of retired artifacts.
+const TRANSITIONS: &str = "ndjson";
+const RETIRED: &str = "retired";
+
 /// What was exported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exported {
@@ -50,6 +55,20 @@ pub struct Exported {
     pub transitions: u64,
     /// The files, one for each tenant.
     pub files: Vec<PathBuf>,
+}
+
+/// The lists of retired artifacts in the folder of an export, one for each tenant that has any. Each line is an id.
+///
+/// # Errors
+/// The folder cannot be read.
+pub fn lists_of_retired(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
+    let paths = paths.collect::<io::Result<BTreeSet<_>>>()?;
+    Ok(paths.into_iter().filter(|path| has_extension(path, RETIRED)).collect())
+}
+
+fn has_extension(path: &Path, wanted: &str) -> bool {
+    path.extension().is_some_and(|extension| extension == wanted)
 }
 
 /// A data directory was not exported. It is as it was.
@@ -132,6 +151,9 @@ async fn write(projections: &Projections, folder: &Path) -> Result<Exported, Exp
             transitions += 1;
         }
     }
+    for (tenant, id) in artifacts.iter().filter(|(_, artifact)| artifact.is_retired()).map(|(key, _)| key) {
+        files.file(tenant, RETIRED).and_then(|file| writeln!(file, "{id}")).map_err(failed)?;
+    }
     let mut paths = Vec::new();
     for file in files.close().map_err(failed)? {
         let path = folder.join(file.file_name().expect("it is a file"));
@@ -139,6 +161,7 @@ async fn write(projections: &Projections, folder: &Path) -> Result<Exported, Exp
         paths.push(path);
     }
     fs::remove_dir(&unfinished).and_then(|()| sync_folder(folder)).map_err(failed)?;
+    paths.retain(|path| has_extension(path, TRANSITIONS));
     Ok(Exported { transitions, files: paths })
 }
 
@@ -202,13 +225,13 @@ impl<'a> Files<'a> {
     }
 
     fn write(&mut self, tenant: &TenantId, line: &NewTransition) -> io::Result<()> {
-        let file = self.file(tenant)?;
+        let file = self.file(tenant, TRANSITIONS)?;
         serde_json::to_writer(&mut *file, line)?;
         writeln!(file)
     }
 
-    fn file(&mut self, tenant: &TenantId) -> io::Result<&mut BufWriter<File>> {
-        let path = self.folder.join(format!("{tenant}.ndjson"));
+    fn file(&mut self, tenant: &TenantId, extension: &str) -> io::Result<&mut BufWriter<File>> {
+        let path = self.folder.join(format!("{tenant}.{extension}"));
         if !self.open.contains_key(&path) {
             if self.open.len() == OPEN_MAX {
                 self.close_open()?;
@@ -272,6 +295,8 @@ mod tests {
             transition("a", "first", 10),
             transition("b", "gone", 20),
             transition("c", "second", 25),
+            transition("d", "withdrawn", 26),
+            stored(Body::Tombstone(ArtifactId::parse("d").unwrap()), 27),
         ];
         for fact in facts {
             projections.absorb(vec![fact]).await.unwrap().remove(0).unwrap();
@@ -280,6 +305,9 @@ mod tests {
         let exported = write(&projections, folder.path()).await.unwrap();
         let file = folder.path().join("acme.ndjson");
         assert_eq!(exported, Exported { transitions: 4, files: vec![file.clone()] });
+        let retired = lists_of_retired(folder.path()).unwrap();
+        assert_eq!(retired, [folder.path().join("acme.retired")]);
+        assert_eq!(fs::read_to_string(&retired[0]).unwrap(), "d\n");
         let lines = fs::read_to_string(file).unwrap();
         let posts = lines.lines().map(|line| serde_json::from_str::<NewTransition>(line).unwrap().transition_id);
         assert_eq!(posts.collect::<Vec<_>>(), ["first", "second", "third", "back"]);

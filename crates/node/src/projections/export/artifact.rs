@@ -28,6 +28,11 @@ impl Artifact {
         self.has_times |= fact.occurred_at.is_some();
     }
 
+    /// Whether a retirement hides all its transitions.
+    pub(super) fn is_retired(&self) -> bool {
+        self.tombstone.is_some() && self.latest.as_ref().map(|(place, _)| *place) <= self.tombstone
+    }
+
     /// The lines for the next fact, in the order of stamps: none if no reader sees it.
     ///
     /// An import refuses a resolved ref that no line has opened. If a callback under the same id has resolved it, the transition becomes two
