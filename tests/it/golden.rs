@@ -185,6 +185,8 @@ fn golden_labels() {
     let closed = (stamp(4).time, vec![2, u16::MAX]);
     let bytes = v1::encode_closed_time(closed.0, &closed.1);
     expect_record("closed-time", &closed, &bytes, |bytes| v1::decode_closed_time(bytes).unwrap());
+    let runs = vec![v1::StoredRun { id: u64::MAX, after: 0 }, v1::StoredRun { id: 7, after: 70_000 }];
+    expect_record("runs", &runs, &v1::encode_runs(&runs), |bytes| v1::decode_runs(bytes).unwrap());
     let watermark = v1::StoredWatermark { incarnation: 7, sequence: 70_000 };
     let bytes = v1::encode_watermark(watermark);
     expect_record("watermark", &watermark, &bytes, |bytes| v1::decode_watermark(bytes).unwrap());
@@ -301,6 +303,8 @@ fn golden_frames_of_a_feed() {
     let step = (plimsoll_domain::skew::Skew(-7_200_000_000_000), std::time::Duration::from_millis(1_500));
     let time = peer::Time { now: stamp(4).time, step: Some(step), right_for: Some(std::time::Duration::from_secs(90)) };
     expect_frame(16, "time", &time, &peer::encode_time(time), peer::decode_time);
+    let condition = peer::Condition { refuses_posts: Some(peer::PostsRefused::StampsAhead), is_out_of_ledger: true };
+    expect_frame(18, "condition", &condition, &peer::encode_condition(condition), peer::decode_condition);
     let upstream = peer::Upstream { sequence: 70_000, clock: stamp(4).time.get() };
     expect_frame(1, "upstream", &upstream, &peer::encode_upstream(&upstream), peer::decode_upstream);
 }

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use plimsoll_tests::cli::{Background, command, text};
+use plimsoll_tests::cli::{Background, command, run, text};
+use plimsoll_tests::clock::Clock;
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::issuer::Issuer;
 use plimsoll_tests::node::{Node, Start};
@@ -40,6 +41,23 @@ fn a_node_that_restarts_without_its_issuer_still_accepts_tokens_and_logs_none() 
     until("the status names the issuer", || node.get("/cluster").text.contains("cannot fetch the keys of the issuer"));
     assert!(node.stop().success());
     assert!(token.split('.').chain(expired.split('.')).all(|part| !log().contains(part)));
+}
+
+#[test]
+fn a_token_that_has_expired_during_a_sleep_is_refused_at_once_and_the_operator_sees_why() {
+    let (folder, issuer) = (tempfile::tempdir().unwrap(), Issuer::start());
+    let (config, log) = (folder.path().join("plimsoll.toml"), folder.path().join("log"));
+    fs::write(&config, issuer.settings(&["projections:read"])).unwrap();
+    let clock = Clock::new(&folder.path().join("clock"));
+    let start = Start::on(&folder.path().join("data")).log_to(&log).arguments(&["--config", text(&config)]);
+    let node = clock.given_to(start).start().unwrap();
+    let token = issuer.token(3_600);
+    until("the token passes", || status(&node, "GET", &token) == 404);
+    clock.set(7_200_000);
+    until("the node has seen the step", || node.get("/readyz").text.contains("stepped"));
+    assert_eq!(status(&node, "GET", &token), 401);
+    assert!(run(&node.url, &["status", "--output", "text"]).answers.contains("the token expired at"));
+    until("the log has the cause", || fs::read_to_string(&log).unwrap().contains("a token was refused"));
 }
 
 #[test]

@@ -6,3 +6,4 @@ mod reports;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tls;
+mod tokens;

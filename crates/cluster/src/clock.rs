@@ -71,6 +71,12 @@ impl NodeClock {
         Arc::new(move || clock.time())
     }
 
+    /// The later of the node's time and the wall clock, as a function. What has expired by either of them has expired.
+    pub fn as_latest_clock(&self) -> WallClock {
+        let clock = self.clone();
+        Arc::new(move || clock.time().after(clock.possible_lag()))
+    }
+
     /// How far the wall clock is ahead of the node's time, if it was stepped and the node has not followed.
     pub fn step(&self) -> Option<Skew> {
         self.read().step.map(|step| step.size)

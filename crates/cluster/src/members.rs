@@ -7,6 +7,7 @@ pub(crate) mod admission;
 pub(crate) mod clock_fence;
 pub(crate) mod clock_readings;
 pub(crate) mod cluster_id;
+pub(crate) mod condition;
 pub(crate) mod duplicate_nodes;
 pub(crate) mod failure_detector;
 pub mod handing_on;

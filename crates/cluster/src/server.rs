@@ -31,7 +31,7 @@ use crate::members::cluster_id::{self, Claim};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
 use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO, NO_LEDGER};
-use crate::members::{admission, clock_readings, handing_on};
+use crate::members::{admission, clock_readings, condition, handing_on};
 use crate::net::link::{
     Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
 };
@@ -196,6 +196,7 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("horizon", Some((peer, ..))) => horizon::answer(&context, *peer).await.map(whole).map_err(Refused::from),
         ("tip", Some(_)) => feed_out::tip(&context).map(whole).map_err(Refused::from),
         ("time", Some(_)) => Ok(whole(clock_readings::answer(&context))),
+        ("condition", Some(_)) => Ok(whole(condition::answer(&context))),
         ("held", Some(_)) => held(&context, body).await,
         ("covered", Some(_)) => covered(&context, body).await,
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),
@@ -221,23 +222,25 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
             }
             response
         }
-        Err(refused) => {
-            let status = match refused {
-                Refused::Status(status) => status,
-                Refused::Frame(error) => {
-                    tracing::warn!(question, %error, "cannot read a request on the peer port");
-                    StatusCode::BAD_REQUEST
-                }
-                Refused::Store(error) => {
-                    tracing::error!(question, %error, "cannot answer a request of a peer");
-                    StatusCode::SERVICE_UNAVAILABLE
-                }
-            };
-            let mut response = Response::new(whole(Vec::new()));
-            *response.status_mut() = status;
-            response
-        }
+        Err(refused) => refusal(question, refused),
     }
+}
+
+fn refusal(question: &str, refused: Refused) -> Response<Body> {
+    let status = match refused {
+        Refused::Status(status) => status,
+        Refused::Frame(error) => {
+            tracing::warn!(question, %error, "cannot read a request on the peer port");
+            StatusCode::BAD_REQUEST
+        }
+        Refused::Store(error) => {
+            tracing::error!(question, %error, "cannot answer a request of a peer");
+            StatusCode::SERVICE_UNAVAILABLE
+        }
+    };
+    let mut response = Response::new(whole(Vec::new()));
+    *response.status_mut() = status;
+    response
 }
 
 /// Handles the requests that transfer facts.

@@ -12,6 +12,7 @@ use plimsoll_wire::peer::v1::Member;
 
 use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::members::condition;
 use crate::members::roster::{Liveness, Peer};
 use crate::mutex::lock;
 use crate::projection::acknowledging::{self, Ack};
@@ -46,6 +47,8 @@ pub struct MemberStatus {
     /// Whether it has left or was forgotten.
     pub is_gone: bool,
     pub is_connected: bool,
+    /// Whether it has said that it could not vote.
+    pub is_out_of_ledger: bool,
     /// How many entries of its feed are not here yet; `None` where it has not said how many there are.
     pub lag_facts: Option<u64>,
     /// An upper bound of the replication lag, if one is known.
@@ -212,16 +215,19 @@ impl Cluster {
 fn status(context: &Context, peer: &Peer) -> MemberStatus {
     let is_unheard = lock(&context.acks.missing_since).is_some() && peer.link.is_some();
     let unheard = || is_unheard.then(|| "it does not receive this node's writes".to_owned());
+    let refuses_posts = peer.condition.refuses_posts.map(|why| condition::describe(why).to_owned());
+    let of_connection = peer.trouble.clone().or_else(|| peer.tunnel_reason.clone()).or_else(unheard);
     MemberStatus {
         member: peer.entry.member.clone(),
         liveness: if peer.link.is_some() && peer.liveness == Liveness::Down { Liveness::Alive } else { peer.liveness },
         is_gone: peer.entry.gone,
         is_connected: peer.link.is_some(),
+        is_out_of_ledger: peer.condition.is_out_of_ledger,
         lag_facts: peer.heartbeat.map(|heartbeat| heartbeat.sequence.saturating_sub(peer.watermark.sequence)),
         lag: context.age_of(peer),
         clock_offset: peer.offset().map(|offset| offset.skew - context.clock.read().time_ahead()),
         last_seen: peer.last_seen,
         facts: peer.heartbeat.map(|heartbeat| heartbeat.facts),
-        trouble: peer.trouble.clone().or_else(|| peer.tunnel_reason.clone()).or_else(unheard),
+        trouble: refuses_posts.into_iter().chain(of_connection).reduce(|one, other| format!("{one}; {other}")),
     }
 }

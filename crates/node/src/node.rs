@@ -109,18 +109,18 @@ async fn start(
     let mut supervisor = Supervisor::default();
 
     let (projections, writer) = open_store(&options, &platform, &clock, &random, is_restored)?;
-    let identity = projections.identity();
     let joining = join(&options, &validation, platform.peers.take(), &projections, &clock, local_addr, &random);
     let (cluster, cluster_tasks) = joining.await?.unzip();
+    begin_run_if_alone(&projections, cluster.as_ref(), random.draw()).await;
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
 
-    let alone = Peers::alone(identity.node, &options.region, &clock, lacks_peer_port);
+    let alone = Peers::alone(projections.identity().node, &options.region, &clock, lacks_peer_port);
     let peers = cluster.as_ref().map_or(alone, Peers::Members);
     let (ledger, ledger_tasks) =
         ledger_tasks::start(&mut platform, peers, &mut supervisor, random.draw()).await.unzip();
 
     let (stop, stopping) = watch::channel(false);
-    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_wall_clock());
+    let issuers = Issuers::new(std::mem::take(&mut validation.issuers), clock.as_latest_clock());
     let directory = platform.directory.as_ref().map(Directory::path);
     let app = App::new(Inner {
         has_lost_ledger: ledger.is_none() && directory.is_some() && !runs_only_projections,
@@ -159,7 +159,7 @@ async fn start(
     Ok(RunningNode {
         local_addr,
         grpc_addr,
-        identity,
+        identity: app.projections.identity(),
         format: app.projections.format(),
         app,
         program: Arc::clone(&products.overview.program),
@@ -238,6 +238,14 @@ fn open_store(
     let (projections, writer) =
         Projections::open(Arc::clone(&platform.engine), fresh, &store_options(options, platform, clock))?;
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
+}
+
+/// Members notice an earlier copy of each other's disks. A node alone leaves that to its readers.
+async fn begin_run_if_alone(projections: &Projections, cluster: Option<&Cluster>, id: u64) {
+    let is_alone = cluster.is_none_or(|cluster| cluster.size() == 1);
+    if is_alone && let Err(error) = projections.begin_run(id).await {
+        tracing::warn!(%error, "cannot note this start: readers would not notice a rollback of the disk before it");
+    }
 }
 
 /// Starts the tasks that reload the certificate for clients, fetch the keys of issuers, watch the disk, and follow the clock of a node alone.

@@ -32,6 +32,7 @@ pub(crate) mod projections;
 pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
 mod restored;
+mod runs;
 pub(crate) mod shared;
 
 pub use anti_entropy::RangeSummary;

@@ -85,6 +85,12 @@ pub const HAS_DESCRIPTIONS: u16 = 17;
 /// From this version on nodes know the ledger's questions `MayLead`, `HandOver` and `RolledBack`.
 pub const HANDS_OVER: u16 = 18;
 
+/// From this version on nodes answer the question `condition`.
+pub const TELLS_CONDITION: u16 = 18;
+
+/// From this version on nodes know the command that requires a check again.
+pub const REQUIRES_AGAIN: u16 = 18;
+
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;
 

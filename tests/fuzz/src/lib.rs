@@ -169,6 +169,7 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, peer::decode_datagrams, peer::encode_datagrams);
     reads_back(frame, peer::decode_tip, |tip| peer::encode_tip(*tip));
     reads_back(frame, peer::decode_time, |time| peer::encode_time(*time));
+    reads_back(frame, peer::decode_condition, |condition| peer::encode_condition(*condition));
     reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));
     reads_back(frame, peer::decode_ask_held, |keys| peer::encode_ask_held(keys));
     reads_back(frame, peer::decode_ask_covered, |facts| peer::encode_ask_covered(facts));

@@ -1,13 +1,14 @@
 //! `plimsoll mirror`.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use plimsoll_tests::cli::{Background, run, text};
 use plimsoll_tests::cluster::until;
-use plimsoll_tests::node::{Node, OTHER_TOKEN, TOKEN, binary};
+use plimsoll_tests::node::{Node, OTHER_TOKEN, Start, TOKEN, binary};
 use plimsoll_tests::trace::{pending, resolved, transition};
 use rusqlite::Connection;
 
@@ -37,6 +38,14 @@ fn follow(urls: &str, file: &Path) -> Background {
     let mut command = Command::new(binary());
     command.args(["--url", urls, "--token", TOKEN, "mirror", "--sqlite", text(file)]);
     Background::start(command)
+}
+
+/// The id of the first event of a stream that begins now.
+fn position(node: &Node) -> String {
+    let request =
+        ureq::get(format!("{}/projections/changes", node.url)).header("authorization", format!("Bearer {TOKEN}"));
+    let mut lines = BufReader::new(request.call().unwrap().into_body().into_reader()).lines();
+    lines.find_map(|line| Some(line.unwrap().strip_prefix("id:")?.trim().to_owned())).unwrap()
 }
 
 fn retire(node: &Node, artifact: &str) {
@@ -163,6 +172,38 @@ fn a_file_is_compared_with_the_listing_where_changes_were_missed() {
     first.kill();
     until("the other node is followed", || status(&database, "both").as_deref() == Some("merged"));
     until("what it lacks is gone", || status(&database, "only-here").is_none());
+}
+
+#[test]
+fn a_mirror_notices_that_a_single_node_was_started_on_an_earlier_copy_of_its_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let [data, copy, file] = ["data", "copy", "mirror.db"].map(|name| folder.path().join(name));
+    let serve = |data: &Path, artifacts: &[&str]| {
+        let node = Start::on(data).start().unwrap();
+        for artifact in artifacts {
+            post(&node, &transition(artifact, artifact, "draft", &[]));
+        }
+        node
+    };
+    let follow_until = |node: &Node, artifact: &str| {
+        let mut mirror = follow(&node.url, &file);
+        assert!(mirror.line().is_some());
+        until(artifact, || status(&Connection::open(&file).unwrap(), artifact).is_some());
+    };
+    let node = serve(&data, &["first"]);
+    let position_of_first = position(&node);
+    assert!(node.stop().success());
+    assert!(Command::new("cp").arg("-a").args([&data, &copy]).status().unwrap().success());
+    let node = serve(&data, &["lost"]);
+    follow_until(&node, "lost");
+    let position_of_lost = position(&node);
+    assert!(node.stop().success());
+
+    let node = serve(&copy, &["new-1", "new-2"]);
+    let read_at = |position: &str| node.get(&format!("/projections?position={position}")).status;
+    assert_eq!([read_at(&position_of_first), read_at(&position_of_lost)], [200, 410]);
+    follow_until(&node, "new-1");
+    until("what the node has lost is gone", || status(&Connection::open(&file).unwrap(), "lost").is_none());
 }
 
 /// The node that is read may lag behind the one that was read before.

@@ -83,6 +83,13 @@ impl Scene {
         assert!([1, 2].iter().all(|number| self.cluster.state(*number) == "ready"));
     }
 
+    #[track_caller]
+    fn is_shown_as_fenced_by_the_others(&self) {
+        until("the others say so", || {
+            self.cluster.status(1)["members"].to_string().contains("is fenced, and refuses posts")
+        });
+    }
+
     /// A node that had caught up before is to be sent requests all the same.
     #[track_caller]
     fn says_so(&self) {
@@ -190,6 +197,7 @@ fn a_node_that_starts_with_a_wrong_clock_is_fenced_until_the_correction() {
         scene.restart_with(ahead_ms);
         scene.is_fenced();
         scene.says_so();
+        scene.is_shown_as_fenced_by_the_others();
         cluster.clock(3).set(0);
         scene.is_right_again();
         let before = now_and(-DRIFT_MAX_MS);

@@ -61,12 +61,15 @@ fn a_node_with_only_projections_keeps_its_seat_and_catches_up_when_it_runs_whole
     let left = ask(&cluster, partial, ("POST", "/cluster/leave"), &[], &Value::Null);
     assert!(left.json()["detail"].as_str().unwrap().contains("without `--only projections`"), "{left:?}");
     assert_eq!(cluster.status(whole)["ledger"]["voters"], voters);
+    let absent = json!([cluster.status(partial)["node_id"]]);
+    until("the others name it as absent", || cluster.status(whole)["ledger"]["absent_voters"] == absent);
 
     cluster.stop(partial);
     assert!(closed_files(&cluster.data(partial)) == before, "the closed data has changed");
     cluster.start(partial);
     all_vote(&cluster);
     assert_eq!(cluster.status(partial)["ledger"]["voters"], voters);
+    until("no voter is absent", || cluster.status(whole)["ledger"]["absent_voters"].is_null());
     let packages = || ask(&cluster, partial, ("GET", "/packages"), &[], &Value::Null).json();
     until("it has the package", || packages()["items"].as_array().is_some_and(|items| items.len() == 1));
     until("it has a copy of the file", || !files(&cluster.data(partial).join("blobs")).is_empty());

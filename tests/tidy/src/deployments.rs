@@ -13,7 +13,7 @@ const TESTS: &str = "tests/deploy";
 const REGIONS: &str = "tests/deploy/long_regions.py";
 
 /// The programs that the tests run, with their Debian packages.
-const PROGRAMS: [(&str, &str); 12] = [
+const PROGRAMS: [(&str, &str); 14] = [
     ("shellcheck", "shellcheck"),
     ("prometheus", "prometheus"),
     ("curl", "curl"),
@@ -26,6 +26,8 @@ const PROGRAMS: [(&str, &str); 12] = [
     ("systemd-analyze", "systemd"),
     ("tini", "tini"),
     ("unshare", "util-linux"),
+    ("/usr/sbin/nginx", "nginx-light"),
+    ("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
 ];
 
 /// Checks them with a node of this program.

@@ -10,7 +10,7 @@ use plimsoll_client::wire::http::v1::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::reports;
+use super::{reports, tokens};
 use crate::balancer::refuse_balancer;
 use crate::failure::Failure;
 use crate::printer::table::{NOTHING, table, to_the_second};
@@ -110,12 +110,13 @@ fn show(
         });
         let summary = summary(status, differences);
         Lines::of(&format!(
-            "{}\n\n{summary}{}{}",
+            "{}\n\n{summary}{}{}{}",
             status_table(status),
             ledger
                 .as_deref()
                 .unwrap_or("\nthis node runs without the ledger: it has --only projections, or its log says why"),
-            reports::text(status)
+            reports::text(status),
+            tokens::text(status)
         ))
     })?;
     // Show each update at once.
@@ -235,21 +236,25 @@ fn is_gone(member: &ClusterMember) -> bool {
 /// How the ledger is, in a line.
 pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
     let id = ledger.id.as_deref().unwrap_or(NOTHING);
-    let LedgerStatus { applied, leader, voters, .. } = ledger;
-    let voters = voters.len();
+    let LedgerStatus { applied, leader, voters, absent_voters, .. } = ledger;
+    let voters = if voters.len() == 1 { "1 voter".to_owned() } else { format!("{} voters", voters.len()) };
+    let absent = match absent_voters.join(", ") {
+        ids if ids.is_empty() => ids,
+        ids => format!("; down, or without the ledger: {ids}"),
+    };
     let led = leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     match ledger.state() {
         LedgerState::None => {
             "no ledger yet, so only statuses can be written: form one with `plimsoll ledger init`".to_owned()
         }
-        LedgerState::Ready => format!("ledger {id}: {applied} events, {led}, {voters} voters"),
+        LedgerState::Ready => format!("ledger {id}: {applied} events, {led}, {voters}{absent}"),
         LedgerState::Forming => {
             format!("ledger {id}: this node or other voters are still joining it; {applied} events so far")
         }
         LedgerState::NoMajority => {
             format!(
-                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters} voters) can be reached, \
-                 or this node's disk is full"
+                "ledger {id}: read-only, with {applied} events, because no quorum (a majority of the {voters}) can be reached, \
+                 or this node's disk is full{absent}"
             )
         }
         LedgerState::UpgradeNeeded => format!("ledger {id}: it has events of a newer version; upgrade this node"),
@@ -346,6 +351,8 @@ mod tests {
         ClusterStatus {
             sources: Vec::new(),
             backlog: None,
+            issuers: Vec::new(),
+            refused_tokens: Vec::new(),
             node_id: "n-1".to_owned(),
             region: "eu".to_owned(),
             state: "ready".to_owned(),

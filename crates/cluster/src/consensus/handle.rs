@@ -239,7 +239,7 @@ impl Consensus {
         if self.shared.seat.get().is_some_and(|seat| seat.leads_alone()) {
             return Some(Duration::ZERO);
         }
-        self.shared.freshness.as_of().map(|as_of| as_of.elapsed())
+        self.shared.freshness.age(self.shared.clock.now())
     }
 
     /// Notifies each time this node has applied more of the log.
@@ -250,6 +250,13 @@ impl Consensus {
     /// Whether the ledger accepts commands at this node.
     pub fn state(&self) -> LedgerState {
         self.shared.state()
+    }
+
+    /// Whether this node would count for a quorum, if it is a voter.
+    pub(crate) fn could_vote(&self) -> bool {
+        let Shared { seat, disk, .. } = &*self.shared;
+        let has_stopped = matches!(self.state(), LedgerState::UpgradeNeeded | LedgerState::Diverged);
+        seat.get().is_some_and(|seat| seat.takes_part()) && !has_stopped && disk.has_room() && !disk.hangs()
     }
 
     /// This node's view of the ledger.

@@ -27,13 +27,14 @@ pub(super) async fn run(shared: Arc<Shared>) {
 /// Gets a read index from the leader, and waits until this node has applied it.
 pub(super) async fn catch_up(shared: &Shared) -> Result<(), SubmitError> {
     let started = Instant::now();
+    let started_by_clocks = shared.clock.now();
     let deadline = started + shared.timing().quorum;
     loop {
         let seat = shared.available_seat()?;
         if let Some(index) = request(shared, &seat, deadline).await
             && shared.wait_until_applied(index, deadline).await
         {
-            shared.freshness.advance_to(started);
+            shared.freshness.advance_to(started, started_by_clocks);
             return Ok(());
         }
         if Instant::now() >= deadline {

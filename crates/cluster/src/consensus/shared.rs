@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use plimsoll_domain::id::{LedgerId, NodeId, SeatId};
+use plimsoll_domain::skew::Moment;
 use plimsoll_domain::split_mix::SplitMix64;
 use plimsoll_store::ledger::{Ledger, LedgerDisk};
 use plimsoll_store::options::WallClock;
@@ -397,6 +398,8 @@ impl Divergence {
 pub(super) struct Freshness {
     /// The latest instant such that this replica is known to have all writes that any node acknowledged before it.
     as_of: Mutex<Option<Instant>>,
+    /// The same by the node's two clocks. An age from it includes the time that the machine has slept.
+    moment: Mutex<Option<Moment>>,
     /// When this node last acknowledged a write that another member had executed for it.
     required: Mutex<Option<Instant>>,
 }
@@ -406,9 +409,17 @@ impl Freshness {
         *lock(&self.as_of)
     }
 
-    pub(super) fn advance_to(&self, instant: Instant) {
+    pub(super) fn age(&self, now: Moment) -> Option<Duration> {
+        lock(&self.moment).map(|moment| now.since(moment))
+    }
+
+    /// Both name the same point in time.
+    pub(super) fn advance_to(&self, instant: Instant, moment: Moment) {
         let mut as_of = lock(&self.as_of);
-        *as_of = (*as_of).max(Some(instant));
+        if Some(instant) >= *as_of {
+            *as_of = Some(instant);
+            *lock(&self.moment) = Some(moment);
+        }
     }
 
     pub(super) fn require_now(&self) {

@@ -8,15 +8,15 @@ use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::id::NodeId;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::TELLS_TIME;
-use plimsoll_wire::peer::v1::{Hello, HelloRefusal, Wanted};
+use plimsoll_wire::peer::v1::{Condition, Hello, HelloRefusal, Wanted};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::{Context, is_set};
-use crate::members::admission;
 use crate::members::clock_readings::keep_sampling;
 use crate::members::duplicate_nodes::superseded;
 use crate::members::reverse_links::offer_tunnels;
+use crate::members::{admission, condition};
 use crate::net::link::{Link, LinkError, RefusedByPeer};
 use crate::net::transport::Tunnel;
 use crate::projection::feed_in::{FeedEnd, follow};
@@ -145,7 +145,8 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
         let time_max = trip
             .map_or(CONNECT_TIMEOUT, |trip| (trip * CONNECT_ROUND_TRIPS).clamp(CONNECT_TIMEOUT_MIN, CONNECT_TIMEOUT));
         // Read first, because the peer may call while this node tries.
-        let seen = context.roster.peer(node, |peer| peer.last_seen).flatten();
+        let last_seen = || context.roster.peer(node, |peer| peer.last_seen).flatten();
+        let mut seen = last_seen();
         let greeting = || context.greeting(context.seeds.addresses.contains(&address));
         let tunnel = context.roster.take_tunnel(node);
         let tunnel_reason = tunnel.is_some().then(|| outage.tunnel_reason(&address));
@@ -174,22 +175,12 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
                     peer.tunnel = None;
                 });
                 let made = Instant::now();
-                let error = tokio::select! {
-                    biased;
-                    error = use_link(&context, &link, node) => error,
-                    never = offer_tunnels(&context, &link, node) => match never {},
-                    never = keep_sampling(&context, &link, node) => match never {},
-                    () = until_reachable(&context, &address), if tunnel_reason.is_some() => LinkError::Reached,
-                };
-                link.abort();
-                context.roster.update_and_notify(node, |peer| {
-                    peer.link = None;
-                    peer.heartbeat = None;
-                    peer.time = None;
-                    peer.tunnel_reason = None;
-                });
+                let error = hold(&context, &link, node, tunnel_reason.is_some().then_some(&address)).await;
                 if made.elapsed() >= STABLE_AFTER {
                     outage = Outage::new();
+                } else {
+                    // The handshake of a connection that fails at once must not cut the back-off short.
+                    seen = last_seen();
                 }
                 outage.failed(&context, Some(node), &address, &error)
             }
@@ -202,6 +193,33 @@ async fn stay_connected(context: Arc<Context>, node: NodeId) {
         let called = async { while !is_back() && changed.changed().await.is_ok() {} };
         let _ = timeout(backoff, called).await;
     }
+}
+
+/// Uses a connection until it fails. If it goes through a tunnel, it also ends once the member's own address accepts connections.
+async fn hold(context: &Arc<Context>, link: &Link, node: NodeId, bypassed_address: Option<&String>) -> LinkError {
+    let reachable = async {
+        match bypassed_address {
+            Some(address) => until_reachable(context, address).await,
+            None => std::future::pending().await,
+        }
+    };
+    let error = tokio::select! {
+        biased;
+        error = use_link(context, link, node) => error,
+        never = offer_tunnels(context, link, node) => match never {},
+        never = keep_sampling(context, link, node) => match never {},
+        never = condition::keep_asking(context, link, node) => match never {},
+        () = reachable => LinkError::Reached,
+    };
+    link.abort();
+    context.roster.update_and_notify(node, |peer| {
+        peer.link = None;
+        peer.heartbeat = None;
+        peer.time = None;
+        peer.condition = Condition::default();
+        peer.tunnel_reason = None;
+    });
+    error
 }
 
 /// Waits until an address accepts connections.

@@ -15,7 +15,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::Fingerprint;
 use plimsoll_domain::skew::{ClockFilter, Moment, Offset, Skew};
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::peer::v1::{HelloRefusal, Member, ROSTER_MAX, RosterEntry};
+use plimsoll_wire::peer::v1::{Condition, HelloRefusal, Member, ROSTER_MAX, RosterEntry};
 use tokio::sync::watch;
 
 use crate::mutex::lock;
@@ -87,6 +87,8 @@ pub(crate) struct Peer {
     pub(crate) clock: ClockFilter,
     /// Its latest answer to the question `time` (`clock_readings`), cleared with the connection.
     pub(crate) time: Option<Sample>,
+    /// Its latest answer to the question `condition`, cleared with the connection.
+    pub(crate) condition: Condition,
     /// All facts that it had stamped by then are here. Never goes back (`feed_in`).
     as_of: Option<Moment>,
     /// All facts that it has stamped up to this time are here, and it stamps no more as early (`feed_in`).
@@ -124,6 +126,7 @@ impl Peer {
             heartbeat: None,
             clock: ClockFilter::default(),
             time: None,
+            condition: Condition::default(),
             as_of: None,
             promised: None,
             fetched: Watermark::default(),

@@ -16,6 +16,9 @@ use crate::packages::PackageOptions;
 use crate::settings::{BOOTSTRAP, REPOSITORY, variable_of};
 use crate::{environments, repositories, validation};
 
+/// What people write for `true` and `false`. Each of them is also a valid name of a tenant.
+const WORDS_FOR_YES_AND_NO: [&str; 8] = ["yes", "no", "on", "off", "1", "0", "none", "null"];
+
 /// The sources of settings. They have secrets, so they cannot be printed.
 #[derive(Clone, Default)]
 pub struct Sources {
@@ -63,6 +66,7 @@ impl Config {
             }
         }
         config.check()?;
+        config.check_anonymous_tenants(sources)?;
         if config.validation.bootstrap == Bootstrap::Never && (config.seed.is_empty() || config.peer_listen.is_none()) {
             let rule = "`false` needs `seed` and `peer_listen`, or the node could never find its cluster".to_owned();
             return Err(ConfigError::Invalid { setting: BOOTSTRAP, origin: sources.origin_of(BOOTSTRAP), rule });
@@ -147,6 +151,19 @@ impl Config {
             setting.apply(&mut config, setting.default, &Origin::Flag).expect("a test applies every default");
         }
         config
+    }
+
+    /// `anon_read = "no"` would open the tenant `no`, and let the node start without any token.
+    fn check_anonymous_tenants(&self, sources: &Sources) -> Result<(), ConfigError> {
+        for (setting, value) in [("anon_read", &self.anon_read), ("anon_projections", &self.anon_projections)] {
+            let AnonRead::Tenant(tenant) = value else { continue };
+            let has_token = self.grants().any(|(granted, _)| granted == tenant);
+            if WORDS_FOR_YES_AND_NO.contains(&tenant.as_str()) && !has_token {
+                let rule = format!("must be true, false or a tenant, and no token is of the tenant {tenant}");
+                return Err(ConfigError::Invalid { setting, origin: sources.origin_of(setting), rule });
+            }
+        }
+        Ok(())
     }
 
     fn check(&self) -> Result<(), ConfigError> {

@@ -303,3 +303,12 @@ fn an_issuer_can_take_the_place_of_api_tokens() {
         load(issuer, &[], &[]).unwrap_err().starts_with("plimsoll.toml: issuers: issuer 1: rule 1: claims: must name")
     );
 }
+
+#[test]
+fn a_word_for_no_is_not_taken_for_the_tenant_of_anonymous_reads() {
+    for setting in ["anon_read", "anon_projections"] {
+        let error = load(&format!("{setting} = 'off'"), &[], &[]).unwrap_err();
+        assert!(error.contains(setting) && error.contains("must be true, false or a tenant"), "{error}");
+        assert!(load(&format!("{setting} = 'off'\ntokens = 'off:secret'"), &[], &[]).is_ok());
+    }
+}

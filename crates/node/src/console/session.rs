@@ -82,7 +82,10 @@ async fn session_of(console: &Console, token: &str) -> Result<String, String> {
         Err(Refusal::Unknown) => session_secret(token),
         // An API token may have the form of a JWT.
         Err(refusal) => {
-            return check(session_secret(token)).map_err(|_| format!("This token is not accepted: {refusal}."));
+            return check(session_secret(token)).map_err(|_| {
+                console.sessions.issuers().record(&refusal);
+                format!("This token is not accepted: {refusal}.")
+            });
         }
         Ok(_) if token.len() > COOKIE_BYTES_MAX => {
             return Err(format!(

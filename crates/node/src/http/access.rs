@@ -233,12 +233,13 @@ fn bearer(authorization: &HeaderValue) -> Option<&[u8]> {
 
 impl From<Refusal> for ApiError {
     fn from(refusal: Refusal) -> Self {
-        match refusal {
+        let error = match refusal {
             Refusal::NoRule { .. } | Refusal::NoAuthor(_) => Self::new(Kind::Forbidden, refusal.to_string()),
             // The token may be valid, and another node may know that.
             Refusal::KeysPending(_) | Refusal::KeysUnavailable(_) => Self::not_ready(refusal.to_string()),
             _ => unauthenticated(refusal.to_string(), INVALID_TOKEN),
-        }
+        };
+        error.because_of(refusal)
     }
 }
 

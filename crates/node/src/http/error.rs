@@ -9,6 +9,7 @@ use plimsoll_store::engine::EngineError;
 use plimsoll_store::error::{Fence, ReadError, StoreFailure, WriteError};
 use plimsoll_wire::problem::{self, Kind, Problem, ProblemDocument};
 
+use super::issuers::refusal::Refusal as TokenRefusal;
 use super::response::entity_tag;
 
 /// A problem to answer with, and the headers that belong to it.
@@ -18,11 +19,18 @@ pub(crate) struct ApiError {
     headers: Vec<(HeaderName, HeaderValue)>,
     /// The version of the artifact, if the problem is that it is retired.
     retired_version: Option<Box<Token>>,
+    /// Why the request's token was refused, if that is the problem. The middleware finds it among the extensions of the response.
+    token_refusal: Option<Box<TokenRefusal>>,
 }
 
 impl ApiError {
     pub(crate) fn new(kind: Kind, detail: impl Into<String>) -> Self {
-        Self { problem: Box::new(Problem::new(kind, detail)), headers: Vec::new(), retired_version: None }
+        let problem = Box::new(Problem::new(kind, detail));
+        Self { problem, headers: Vec::new(), retired_version: None, token_refusal: None }
+    }
+
+    pub(super) fn because_of(self, refusal: TokenRefusal) -> Self {
+        Self { token_refusal: Some(Box::new(refusal)), ..self }
     }
 
     pub(crate) fn kind(&self) -> Kind {
@@ -184,6 +192,9 @@ impl IntoResponse for ApiError {
         // Browsers keep a 410 for good, and would answer with it later.
         let headers = [(header::CONTENT_TYPE, problem::MEDIA_TYPE), (header::CACHE_CONTROL, "no-store")];
         let mut response = (status, headers, body).into_response();
+        if let Some(refusal) = self.token_refusal {
+            response.extensions_mut().insert(*refusal);
+        }
         let headers = response.headers_mut();
         headers.extend(self.headers);
         // Another node may do better, and a balancer that hands out connections chooses again only for a new one.

@@ -9,22 +9,27 @@ mod issuer;
 mod keys;
 pub(crate) mod options;
 pub(crate) mod refusal;
+mod refusal_log;
 mod signatures;
 #[cfg(test)]
 mod tests;
+mod token_kind;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use jsonwebtoken::dangerous::insecure_decode_claims;
+use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::options::WallClock;
+use plimsoll_wire::http::v1::{IssuerStatus, RefusedTokens};
 use quick_cache::sync::Cache;
 use tokio::time::{sleep, timeout};
 
 use self::issuer::{Issuer, Verified};
 use self::options::{Claims, IssuerOptions, Rule};
 use self::refusal::Refusal;
+use self::refusal_log::{Disclosure, RefusalLog};
 use super::scopes::Grant;
 use crate::metrics::text_format::{escaped, gauge};
 
@@ -46,8 +51,10 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The issuers that a node trusts.
 pub(crate) struct Issuers {
     all: Vec<Arc<Issuer>>,
+    /// The latest that the time can be. After a sleep, the node's own time lags until other members confirm the step.
     clock: WallClock,
     remembered: Cache<Box<[u8]>, Arc<Verified>>,
+    refusals: RefusalLog,
 }
 
 impl Default for Issuers {
@@ -60,7 +67,8 @@ impl Issuers {
     /// They have no keys until [`fetching::start`] is called.
     pub(crate) fn new(options: Vec<IssuerOptions>, clock: WallClock) -> Self {
         let remembered = Cache::new(if options.is_empty() { 1 } else { REMEMBERED_MAX });
-        Self { all: options.into_iter().map(|options| Arc::new(Issuer::new(options))).collect(), clock, remembered }
+        let all = options.into_iter().map(|options| Arc::new(Issuer::new(options))).collect();
+        Self { all, clock, remembered, refusals: RefusalLog::default() }
     }
 
     pub(crate) fn rules(&self) -> impl Iterator<Item = &Rule> {
@@ -85,9 +93,12 @@ impl Issuers {
             return Err(Refusal::TooLong(TOKEN_BYTES_MAX));
         }
         if let Some(verified) = self.remembered.get(token).filter(|verified| verified.has_current_keys()) {
+            verified.issuer.check_age_of_keys((self.clock)())?;
             return Ok(verified);
         }
-        let verified = Arc::new(self.issuer_of(token)?.verify(token)?);
+        let issuer = self.issuer_of(token)?;
+        let verified = Arc::new(issuer.verify(token)?);
+        issuer.check_age_of_keys((self.clock)())?;
         // Anybody can get tokens of a public issuer. They must not push out those that a rule matches.
         if verified.grant.is_ok() {
             self.remembered.insert(token.into(), Arc::clone(&verified));
@@ -124,12 +135,40 @@ impl Issuers {
         sleep(left.min(RECHECK_INTERVAL)).await;
     }
 
-    /// Names the issuers whose keys cannot be fetched. The cause is in the log, as anybody can read this.
+    /// Call it once for each request that was refused for its token.
+    pub(crate) fn record(&self, refusal: &Refusal) {
+        self.refusals.record(refusal, (self.clock)());
+    }
+
+    /// Names the issuers whose keys are missing or may be outdated. The cause is left out, as anybody can read this.
     pub(crate) fn trouble(&self) -> Option<String> {
-        let failing: Vec<_> =
-            self.all.iter().filter(|issuer| issuer.is_failing()).map(|issuer| issuer.options.url.as_str()).collect();
-        (!failing.is_empty())
-            .then(|| format!("cannot fetch the keys of the issuer {}: see the log", failing.join(", ")))
+        let troubles = self.all.iter().filter_map(|issuer| {
+            let url = &issuer.options.url;
+            if issuer.is_failing() {
+                Some(format!("cannot fetch the keys of the issuer {url}: see the log"))
+            } else {
+                issuer.why_keyless().map(|_| format!("the issuer {url} has no usable key: see the log"))
+            }
+        });
+        troubles.reduce(|one, other| format!("{one}; {other}"))
+    }
+
+    /// The issuers that have a rule for a tenant.
+    pub(crate) fn status(&self, tenant: &TenantId) -> Vec<IssuerStatus> {
+        let own = self.all.iter().filter(|issuer| issuer.options.rules.iter().any(|rule| rule.tenant == *tenant));
+        let described = own.map(|issuer| IssuerStatus {
+            url: issuer.options.url.clone(),
+            keys: issuer.key_count() as u64,
+            trouble: issuer.trouble(),
+        });
+        described.collect()
+    }
+
+    /// The refusals of the last hour, as an operator of a tenant may see them.
+    pub(crate) fn recent_refusals(&self, tenant: &TenantId) -> Vec<RefusedTokens> {
+        let has_all_rules = self.rules().all(|rule| rule.tenant == *tenant);
+        let disclosure = if has_all_rules { Disclosure::Causes } else { Disclosure::ReasonsOnly };
+        self.refusals.recent((self.clock)(), disclosure)
     }
 
     pub(crate) fn render_metrics(&self, text: &mut String) {
@@ -137,7 +176,12 @@ impl Issuers {
         let all: Vec<_> = self.all.iter().map(|issuer| (label(issuer), issuer)).collect();
         gauge(text, "plimsoll_issuer_keys", "The keys of an issuer with which the node can check tokens.")
             .each(&all, |issuer| Some(issuer.key_count()));
-        gauge(text, "plimsoll_issuer_failing", "1 if the last fetch of an issuer's keys failed.")
-            .each(&all, |issuer| Some(u8::from(issuer.is_failing())));
+        gauge(
+            text,
+            "plimsoll_issuer_failing",
+            "1 if the last fetch of an issuer's keys failed, or brought no usable key.",
+        )
+        .each(&all, |issuer| Some(u8::from(issuer.trouble().is_some())));
+        self.refusals.render_metrics(text);
     }
 }

@@ -35,6 +35,7 @@ use super::error::ApiError;
 use super::extract::PREFER;
 use super::freshness::Age;
 use super::idle_connections::Activity;
+use super::issuers::refusal::Refusal;
 use super::ledger::LEDGER;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
@@ -370,6 +371,9 @@ impl RequestContext {
         let has_waited = self.may_wait && response.headers().contains_key(PREFERENCE_APPLIED);
         self.requests().answered(response.status(), if has_waited { None } else { Some(took) });
         self.log(response.status(), took);
+        if let Some(refusal) = response.extensions().get::<Refusal>() {
+            self.observer.app.access.issuers().record(refusal);
+        }
         if let Some(age) = self.age {
             age.set_headers(took, response.headers_mut());
         }

@@ -17,8 +17,8 @@ use super::extract::announced_bytes;
 use super::scopes::Need;
 use crate::http::app::{App, stopped};
 
-/// More than a request of `plimsoll import`.
-const BYTES_MAX: usize = 8 << 20;
+/// A third of a tenant's memory for bodies, and about 200,000 lines.
+const BYTES_MAX: usize = 32 << 20;
 
 /// A client that pauses for longer gets the answers so far.
 const PAUSE_MAX: Duration = Duration::from_secs(2);

@@ -26,6 +26,7 @@ use crate::projection::commit::reply::{Reply, unless_hanging};
 use crate::projection::commit::request::{Delivery, Outcome, Post, Request, Work};
 use crate::projection::commit::writer::{QUEUE_REQUESTS_MAX, Writer};
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
+use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
 use crate::projection::{layout, packed_facts};
 
@@ -61,6 +62,7 @@ pub struct Projections {
     format: Format,
     pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Arc<watch::Sender<Horizon>>,
+    pub(super) runs: Arc<Runs>,
 }
 
 impl std::fmt::Debug for Projections {
@@ -90,7 +92,9 @@ impl Projections {
         let writer = Writer::new(committer, requests);
         let queue_bytes = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
         let stamps_ahead_max = options.stamps_ahead_max();
-        let projections = Self { engine, shared, queue, queue_bytes, identity, format, stamps_ahead_max, horizon };
+        let runs = Arc::new(Runs::load(&*engine)?);
+        let projections =
+            Self { engine, shared, queue, queue_bytes, identity, format, stamps_ahead_max, horizon, runs };
         Ok((projections, writer))
     }
 

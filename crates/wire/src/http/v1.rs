@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use backup::{BackupCompleted, BackupFile, BackupFileList, BackupPoint, BackupTenant};
-pub use cluster::{ClusterMember, ClusterStatus};
+pub use cluster::{ClusterMember, ClusterStatus, IssuerStatus, RefusedTokens};
 pub use comparison::{ComparedChange, Comparison, ComparisonSide};
 pub use directives::{
     Directive, DirectiveComparison, DirectivePage, DirectiveRevision, DirectiveRevisions, DirectiveSummary,

@@ -3,6 +3,7 @@
 //! A connection begins with [`Hello`], answered by [`Welcome`]. After it the caller may [`Follow`] the other's feed: [`Downstream`]
 //! frames come back, [`Upstream`] frames go out on the same stream. Everything else is one question and one answer.
 
+mod condition;
 mod feed;
 mod held;
 mod horizon;
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FrameError, NEWEST};
 
+pub use condition::*;
 pub use feed::*;
 pub use held::*;
 pub use horizon::*;

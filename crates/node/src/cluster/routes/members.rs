@@ -11,7 +11,7 @@ use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::consensus::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
-use plimsoll_domain::id::NotHex;
+use plimsoll_domain::id::{NodeId, NotHex};
 use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerStatus, MemberState};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
@@ -44,6 +44,7 @@ pub(super) async fn get_cluster(
     let facts = app.projections.fingerprint()?;
     let identity = app.projections.identity();
     let here = app.cluster.as_ref().map(|cluster| cluster.here().clone());
+    let members: Vec<_> = app.cluster.iter().flat_map(|cluster| cluster.members()).collect();
     let status = ClusterStatus {
         node_id: identity.node.to_string(),
         region: app.region.to_string(),
@@ -58,23 +59,35 @@ pub(super) async fn get_cluster(
         ledger: app
             .ledger
             .as_ref()
-            .map(|ledger| ledger_status(ledger, &overview.settings.github_tenants))
+            .map(|ledger| ledger_status(ledger, &members, &overview.settings.github_tenants))
             .transpose()?,
-        members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).collect(),
+        members: members.into_iter().map(member).collect(),
         sources,
         backlog: overview.reports.backlog.status(Some(&tenant)),
+        issuers: app.access.issuers().status(&tenant),
+        refused_tokens: app.access.issuers().recent_refusals(&tenant),
     };
     Ok(json(&status))
 }
 
-fn ledger_status(ledger: &Consensus, github_tenants: &[String]) -> Result<LedgerStatus, ApiError> {
+fn ledger_status(
+    ledger: &Consensus,
+    members: &[MemberStatus],
+    github_tenants: &[String],
+) -> Result<LedgerStatus, ApiError> {
     let status = ledger.status()?;
+    let takes_part = |voter: NodeId| {
+        let member = members.iter().find(|status| status.member.node == voter);
+        voter == ledger.node() || member.is_some_and(|member| member.is_connected && !member.is_out_of_ledger)
+    };
+    let absent_voters = status.voters.iter().filter(|voter| !takes_part(**voter));
     Ok(LedgerStatus {
         id: status.id.map(|id| id.to_string()),
         other_id: status.other.map(|id| id.to_string()),
         state: status.state.name().to_owned(),
         leader: status.leader.map(|leader| leader.to_string()),
         voters: status.voters.iter().map(ToString::to_string).collect(),
+        absent_voters: absent_voters.map(ToString::to_string).collect(),
         applied: status.applied,
         github_tenants: github_tenants.to_vec(),
         digest: status.digest.to_string(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderValue, Method, header};
 use plimsoll_dial::https::Https;
+use plimsoll_store::options::WallClock;
 use plimsoll_store::projection::{NOTE_BYTES_MAX, Projections};
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -19,15 +20,16 @@ use crate::http::remote_server::{Dialer, Keep, Url};
 use crate::http::secret::Secret;
 use crate::tasks::supervisor::Supervisor;
 
-/// A key that the issuer has withdrawn is accepted for up to this long.
-const REFRESH_INTERVAL: Duration = Duration::from_mins(15);
+/// With a minute for the fetch itself, the keys are never overdue.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(14);
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Loads the stored keys, and starts a task for each issuer. Without a dialer, as in a drill, each fetch fails.
 pub(crate) fn start(issuers: &Issuers, supervisor: &mut Supervisor, store: &Projections, dialer: Option<&Dialer>) {
     for issuer in &issuers.all {
-        let fetcher = Fetcher { issuer: Arc::clone(issuer), store: store.clone(), dialer: dialer.cloned() };
+        let clock = Arc::clone(&issuers.clock);
+        let fetcher = Fetcher { issuer: Arc::clone(issuer), store: store.clone(), dialer: dialer.cloned(), clock };
         if let Some(keys) = fetcher.stored().and_then(|document| KeySet::parse(&document).ok()) {
             issuer.set_keys(keys);
         }
@@ -40,6 +42,7 @@ struct Fetcher {
     issuer: Arc<Issuer>,
     store: Projections,
     dialer: Option<Dialer>,
+    clock: WallClock,
 }
 
 impl Fetcher {
@@ -48,7 +51,7 @@ impl Fetcher {
         loop {
             self.issuer.begin_fetch();
             let fetched = self.refresh().await;
-            self.issuer.end_fetch(fetched.is_err());
+            self.issuer.end_fetch(fetched.clone().err(), (self.clock)());
             if let Err(error) = &fetched {
                 tracing::warn!(
                     issuer = url,
@@ -56,6 +59,9 @@ impl Fetcher {
                     kept = self.issuer.key_count(),
                     "cannot fetch the keys of an issuer"
                 );
+            }
+            if let Some(cause) = self.issuer.why_keyless() {
+                tracing::warn!(issuer = url, cause, "all tokens of an issuer are refused");
             }
             // After the timeout, the next fetch is due without a token that asks for it.
             let _ = timeout(if fetched.is_ok() { REFRESH_INTERVAL } else { RETRY_INTERVAL }, self.issuer.asked()).await;
@@ -91,7 +97,9 @@ impl Fetcher {
 async fn fetch(options: &IssuerOptions, dialer: &Dialer) -> Result<Bytes, String> {
     let https = options.ca_file.as_deref().map(Https::of_the_file).transpose();
     let https = https.map_err(|error| format!("ca_file: cannot read certificates: {error}"))?;
+    let (KeySource::Direct(configured) | KeySource::Discovery(configured)) = &options.keys;
     let client = Client {
+        configured: configured.clone(),
         dialer: https.map_or_else(|| dialer.clone(), |https| dialer.trusting(https)),
         authorization: options.token_file.as_deref().map(authorization).transpose()?,
     };
@@ -112,6 +120,8 @@ fn authorization(token_file: &Path) -> Result<HeaderValue, String> {
 }
 
 struct Client {
+    /// Only the server of this URL gets the token. A discovery document can name any other server.
+    configured: Url,
     dialer: Dialer,
     authorization: Option<HeaderValue>,
 }
@@ -139,7 +149,8 @@ impl Client {
 
     async fn get(&self, url: &Url) -> Result<Bytes, String> {
         let mut request = url.request(Method::GET).header(header::ACCEPT, "application/json, application/jwk-set+json");
-        if let Some(authorization) = &self.authorization {
+        let is_configured = url.server() == self.configured.server() && url.is_https() == self.configured.is_https();
+        if is_configured && let Some(authorization) = &self.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
         let exchange =
@@ -147,6 +158,10 @@ impl Client {
         let answer = exchange.await.map_err(|error| error.to_string())?;
         match answer.status.as_u16() {
             200 => Ok(answer.body),
+            401 | 403 if !is_configured => Err(format!(
+                "the server has answered {}: it gets no `token_file` unless `keys_url` names it",
+                answer.status
+            )),
             401 | 403 => Err(format!("the server has answered {}: check `token_file`", answer.status)),
             300..=399 => Err(format!(
                 "the server has answered {}, and redirects are not followed: set `keys_url`",

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jsonwebtoken::dangerous::insecure_decode_claims;
 use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{AlgorithmFamily, Validation, decode, decode_header};
+use jsonwebtoken::{AlgorithmFamily, Header, Validation, decode, decode_header};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -12,12 +13,15 @@ use tokio::time::Instant;
 
 use super::keys::KeySet;
 use super::options::{Claims, IssuerOptions};
-use super::refusal::Refusal;
-use super::signatures;
+use super::refusal::{Refusal, quoted};
+use super::{KEYS_WAIT_MAX, signatures, token_kind};
 use crate::http::scopes::Grant;
 
 /// The least time between two fetches that tokens cause. Anybody can send a token with an unknown key id.
 const REFETCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A key that the issuer has withdrawn is accepted for up to this long.
+const KEYS_AGE_MAX: Duration = Duration::from_mins(15);
 
 pub(super) struct Issuer {
     pub(super) options: IssuerOptions,
@@ -29,15 +33,19 @@ struct State {
     keys: Arc<KeySet>,
     /// Whether a fetch is under way, or about to begin.
     is_fetching: bool,
-    /// Whether the last fetch has failed.
-    is_failing: bool,
+    /// Why the last fetch has failed, if it has.
+    failure: Option<String>,
+    /// When the last fetch has ended, by a clock that goes on while the machine sleeps.
+    fetched_at: Option<UnixNanos>,
+    /// Since when tokens wait for a fetch that is overdue.
+    overdue_since: Option<Instant>,
     /// When a token has last caused a fetch.
     asked_at: Option<Instant>,
 }
 
 /// A token whose signature, issuer and audience are right.
 pub(super) struct Verified {
-    issuer: Arc<Issuer>,
+    pub(super) issuer: Arc<Issuer>,
     /// The keys that it was checked against.
     keys: Arc<KeySet>,
     pub(super) not_before: UnixNanos,
@@ -60,53 +68,97 @@ impl Issuer {
 
     pub(super) fn verify(self: &Arc<Self>, token: &[u8]) -> Result<Verified, Refusal> {
         let keys = Arc::clone(&self.state.borrow().keys);
-        let claims = self.signed_claims(token, &keys)?;
+        let header = decode_header(token).ok().filter(|header| header.alg.family() != AlgorithmFamily::Hmac);
+        let header = header.ok_or(Refusal::Algorithm)?;
+        let claims = self.signed_claims(token, &header, &keys)?;
+        token_kind::check(&header, &claims, self.options.token_type.as_deref())?;
         let not_before = claims.get("nbf").map_or(Some(UnixNanos::default()), time).ok_or(Refusal::Claim("nbf"))?;
         let expires_at = claims.get("exp").and_then(time).ok_or(Refusal::Claim("exp"))?;
         Ok(Verified { issuer: Arc::clone(self), keys, not_before, expires_at, grant: self.options.grant(&claims) })
     }
 
-    /// Of the header, only the algorithm and the key id count. A key or a URL in it is never used.
-    fn signed_claims(&self, token: &[u8], keys: &KeySet) -> Result<Claims, Refusal> {
-        let header = decode_header(token).ok().filter(|header| header.alg.family() != AlgorithmFamily::Hmac);
-        let header = header.ok_or(Refusal::Algorithm)?;
+    /// A key or a URL in the header is never used.
+    fn signed_claims(&self, token: &[u8], header: &Header, keys: &KeySet) -> Result<Claims, Refusal> {
         let mut validation = Validation::new(header.alg);
         validation.set_issuer(&[&self.options.url]);
-        validation.set_audience(&[&self.options.audience]);
+        validation.set_audience(&self.options.audiences);
         validation.set_required_spec_claims(&["iss", "aud"]);
         // The library would read the wall clock, and not the node's.
         validation.validate_exp = false;
-        for key in keys.candidates(&header) {
+        for key in keys.candidates(header) {
             match decode(token, key, &validation).map_err(jsonwebtoken::errors::Error::into_kind) {
                 Ok(decoded) => return Ok(decoded.claims),
                 Err(ErrorKind::InvalidSignature | ErrorKind::Base64(_)) => {}
                 Err(
                     ErrorKind::InvalidAudience | ErrorKind::MissingRequiredClaim(_) | ErrorKind::InvalidClaimFormat(_),
                 ) => {
-                    return Err(Refusal::Audience(self.options.audience.clone()));
+                    return Err(self.other_audience(token));
                 }
                 Err(_) => return Err(Refusal::Malformed),
             }
         }
-        if header.kid.is_some_and(|id| keys.has_id(&id)) { Err(Refusal::Signature) } else { Err(self.ask_for_keys()) }
+        // Some issuers give a new key the id of the old key, so a wrong signature is a reason to fetch too.
+        self.ask_for_keys();
+        Err(self.no_key(header.kid.as_deref(), keys))
     }
 
-    /// Has the keys fetched again, unless a token has just caused that. Returns the refusal of a token whose key is unknown.
-    fn ask_for_keys(&self) -> Refusal {
+    /// The signature of the token is right.
+    fn other_audience(&self, token: &[u8]) -> Refusal {
+        let claims: Claims = insecure_decode_claims(token).unwrap_or_default();
+        let seen = match claims.get("aud") {
+            Some(Value::String(audience)) => quoted(audience),
+            Some(other) => quoted(&other.to_string()),
+            None => "missing".to_owned(),
+        };
+        let wanted: Vec<_> = self.options.audiences.iter().map(|audience| quoted(audience)).collect();
+        Refusal::Audience { seen, wanted: wanted.join(" or ") }
+    }
+
+    /// The refusal of a token that none of the keys has signed.
+    fn no_key(&self, id: Option<&str>, keys: &KeySet) -> Refusal {
+        let issuer = self.options.url.clone();
+        let state = self.state.borrow();
+        if state.is_fetching {
+            return Refusal::KeysPending(issuer);
+        }
+        if state.failure.is_some() {
+            return Refusal::KeysUnavailable(issuer);
+        }
+        match id {
+            Some(id) if keys.has_id(id) => Refusal::Signature,
+            Some(id) => match keys.why_unusable(id) {
+                Some(why) => Refusal::UnusableKey { issuer, id: quoted(id), why: why.to_string() },
+                None => Refusal::Key { issuer, id: quoted(id) },
+            },
+            None => Refusal::Key { issuer, id: "missing".to_owned() },
+        }
+    }
+
+    /// Has the keys fetched again, unless a token has just caused that.
+    fn ask_for_keys(&self) {
         self.state.send_if_modified(|state| {
             // A fetch that is under way counts as this one. Otherwise a request that has waited for it would ask once more.
             let may_ask = state.asked_at.is_none_or(|at| at.elapsed() >= REFETCH_INTERVAL);
             if may_ask {
-                (state.is_fetching, state.asked_at) = (true, Some(Instant::now()));
+                state.is_fetching = true;
+                state.asked_at = Some(Instant::now());
             }
             may_ask
         });
-        let url = self.options.url.clone();
-        match *self.state.borrow() {
-            State { is_fetching: true, .. } => Refusal::KeysPending(url),
-            State { is_failing: true, .. } => Refusal::KeysUnavailable(url),
-            State { .. } => Refusal::Key(url),
+    }
+
+    /// After a start or a sleep, the issuer may have withdrawn a key long ago. Tokens then wait for a fetch, but only briefly: a region
+    /// that is cut off goes on with the keys that it has.
+    pub(super) fn check_age_of_keys(&self, now: UnixNanos) -> Result<(), Refusal> {
+        if self.state.borrow().fetched_at.is_some_and(|at| now.since(at) < KEYS_AGE_MAX) {
+            return Ok(());
         }
+        let mut overdue_for = Duration::ZERO;
+        self.state.send_modify(|state| {
+            state.is_fetching = true;
+            overdue_for = state.overdue_since.get_or_insert_with(Instant::now).elapsed();
+        });
+        if overdue_for < KEYS_WAIT_MAX { Err(Refusal::KeysPending(self.options.url.clone())) } else { Ok(()) }
     }
 
     /// Waits until a token has asked for the keys.
@@ -123,8 +175,13 @@ impl Issuer {
         self.state.send_modify(|state| state.is_fetching = true);
     }
 
-    pub(super) fn end_fetch(&self, has_failed: bool) {
-        self.state.send_modify(|state| (state.is_fetching, state.is_failing) = (false, has_failed));
+    pub(super) fn end_fetch(&self, failure: Option<String>, now: UnixNanos) {
+        self.state.send_modify(|state| {
+            state.is_fetching = false;
+            state.failure = failure;
+            state.fetched_at = Some(now);
+            state.overdue_since = None;
+        });
     }
 
     /// Returns whether they differ from the keys before. Then all tokens are checked again.
@@ -143,7 +200,22 @@ impl Issuer {
     }
 
     pub(super) fn is_failing(&self) -> bool {
-        self.state.borrow().is_failing
+        self.state.borrow().failure.is_some()
+    }
+
+    /// Why the issuer has no usable key, if the last fetch has brought none.
+    pub(super) fn why_keyless(&self) -> Option<String> {
+        let state = self.state.borrow();
+        if state.fetched_at.is_none() || state.failure.is_some() {
+            return None;
+        }
+        state.keys.why_empty()
+    }
+
+    /// What is wrong with the keys, for operators.
+    pub(super) fn trouble(&self) -> Option<String> {
+        let failure = self.state.borrow().failure.clone();
+        failure.map(|failure| format!("cannot fetch the keys: {failure}")).or_else(|| self.why_keyless())
     }
 }
 

@@ -19,6 +19,7 @@ use crate::settings::rules::path;
 pub(crate) const KEY: &str = "issuers";
 
 const ISSUERS_MAX: usize = 32;
+const AUDIENCES_MAX: usize = 32;
 const RULES_MAX: usize = 1_024;
 const URL_BYTES_MAX: usize = 512;
 
@@ -28,6 +29,9 @@ const AUTHOR_BYTES_MAX: usize = 64;
 /// Every valid token has the issuer and the audience, so a rule on these claims alone would match all tokens.
 const COMMON_CLAIMS: [&str; 2] = ["iss", "aud"];
 
+/// OAuth lists scopes in one text, with spaces between them: `"scope": "openid status:read"` (RFC 9068). Some issuers call it `scp`.
+const CLAIMS_WITH_WORDS: [&str; 2] = ["scope", "scp"];
+
 /// The payload of a JWT.
 pub(super) type Claims = serde_json::Map<String, Json>;
 
@@ -35,7 +39,10 @@ pub(super) type Claims = serde_json::Map<String, Json>;
 pub(crate) struct IssuerOptions {
     /// The claim `iss` of its tokens.
     pub(super) url: String,
-    pub(super) audience: String,
+    /// A token has to be for one of them.
+    pub(super) audiences: Vec<String>,
+    /// The `typ` that the header of a token must have.
+    pub(super) token_type: Option<String>,
     pub(super) keys: KeySource,
     pub(super) ca_file: Option<PathBuf>,
     /// Has the bearer token with which the keys are fetched.
@@ -116,9 +123,20 @@ impl IssuerOptions {
 impl Condition {
     /// A claim that is a list, such as `groups`, has to contain the value.
     fn is_met(&self, claims: &Claims) -> bool {
-        let claim = claim_at(claims, &self.path);
         let is_equal = |claim: &Json| text_of(claim).is_some_and(|text| text == self.value);
-        claim.is_some_and(|claim| claim.as_array().map_or_else(|| is_equal(claim), |items| items.iter().any(is_equal)))
+        match claim_at(claims, &self.path) {
+            Some(Json::Array(items)) => items.iter().any(is_equal),
+            Some(Json::String(text)) if self.is_on_words() => {
+                self.value.split(' ').all(|wanted| text.split(' ').any(|word| word == wanted))
+            }
+            Some(claim) => is_equal(claim),
+            None => false,
+        }
+    }
+
+    fn is_on_words(&self) -> bool {
+        let is_of_scopes = matches!(&self.path[..], [name] if CLAIMS_WITH_WORDS.contains(&name.as_str()));
+        is_of_scopes && !self.value.trim().is_empty()
     }
 }
 
@@ -151,7 +169,7 @@ pub(crate) fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, String> {
     for (place, issuer) in issuers.iter().enumerate() {
         if let Some(before) = issuers[..place].iter().position(|other| other.url == issuer.url) {
             return Err(format!(
-                "issuers {} and {} must not have the same url: put all rules into one",
+                "issuers {} and {} must not have the same url: put all rules, and a list of audiences, into one",
                 before + 1,
                 place + 1
             ));
@@ -161,7 +179,7 @@ pub(crate) fn parse(list: &Toml) -> Result<Vec<IssuerOptions>, String> {
 }
 
 fn issuer(table: &Toml) -> Result<IssuerOptions, String> {
-    let fields = Fields::new(table, &["url", "audience", "keys_url", "ca_file", "token_file", "rules"])?;
+    let fields = Fields::new(table, &["url", "audience", "token_type", "keys_url", "ca_file", "token_file", "rules"])?;
     let url = fields.required_text("url", short_text)?;
     let keys = match fields.text("keys_url", secure_url)? {
         Some(keys_url) => KeySource::Direct(keys_url),
@@ -170,13 +188,22 @@ fn issuer(table: &Toml) -> Result<IssuerOptions, String> {
             KeySource::Discovery(secure_url(&discovery).map_err(|rule| format!("url: {rule}"))?)
         }
     };
-    let audience = fields.required_text("audience", short_text)?;
+    let audiences = fields.value("audience", audiences)?.ok_or("audience: must be set")?;
+    let token_type = fields.text("token_type", short_text)?;
     let rules = fields::each("rule", fields.tables("rules", RULES_MAX)?, rule)?;
     if rules.is_empty() {
         return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".to_owned());
     }
     let (ca_file, token_file) = (fields.text("ca_file", path)?, fields.text("token_file", path)?);
-    Ok(IssuerOptions { url, audience, keys, ca_file, token_file, rules })
+    Ok(IssuerOptions { url, audiences, token_type, keys, ca_file, token_file, rules })
+}
+
+fn audiences(value: &Toml) -> Result<Vec<String>, String> {
+    match value {
+        Toml::String(text) => Ok(vec![short_text(text)?]),
+        list => fields::texts(list, 1..=AUDIENCES_MAX, |text| short_text(text).ok())
+            .ok_or_else(|| format!("must be a text, or a list of 1 to {AUDIENCES_MAX} texts")),
+    }
 }
 
 fn short_text(text: &str) -> Result<String, String> {
@@ -234,6 +261,10 @@ fn conditions(path: &[String], value: &Toml) -> Result<Vec<Condition>, String> {
         Toml::String(text) => condition(text.clone()),
         Toml::Integer(number) => condition(number.to_string()),
         Toml::Boolean(truth) => condition(truth.to_string()),
+        Toml::Table(table) if table.is_empty() && !path.is_empty() => Err(format!(
+            "{}: an empty table compares nothing; name a value in it, as in roles.admin.org = \"acme\"",
+            path.join(".")
+        )),
         Toml::Table(table) => {
             let nested =
                 table.iter().map(|(key, value)| conditions(&[path, std::slice::from_ref(key)].concat(), value));

@@ -20,16 +20,24 @@ pub(crate) enum Refusal {
         "the token's header is malformed, or its algorithm is not one of RS256 to RS512, PS256 to PS512, ES256, ES384 and EdDSA"
     )]
     Algorithm,
-    #[error("the issuer {0} has no key that fits the token's signature. If the key is new, try again in a minute")]
-    Key(String),
+    #[error("the token is no access token, and no ID token: {0}")]
+    OtherKind(String),
+    #[error("the token is bound to a key by its claim `cnf`, and this node cannot check that the sender has that key")]
+    Bound,
+    #[error(
+        "the issuer {issuer} has no key that fits the token's signature, whose `kid` is {id}. If the key is new, try again in a minute"
+    )]
+    Key { issuer: String, id: String },
+    #[error("the token's key {id} of the issuer {issuer} {why}")]
+    UnusableKey { issuer: String, id: String, why: String },
     #[error("this node is fetching the keys of the issuer {0}")]
     KeysPending(String),
     #[error("this node lacks the token's key, and cannot fetch the keys of the issuer {0}")]
     KeysUnavailable(String),
     #[error("the token's signature is wrong")]
     Signature,
-    #[error("the token is for another audience: its claim `aud` must have {0:?}")]
-    Audience(String),
+    #[error("the token is for another audience: its claim `aud` is {seen}, and must have {wanted}")]
+    Audience { seen: String, wanted: String },
     #[error("the token expired at {:.19}Z; at this node it is {:.19}Z", at.to_text(), now.to_text())]
     Expired { at: UnixNanos, now: UnixNanos },
     #[error("the token is not valid before {:.19}Z; at this node it is {:.19}Z", until.to_text(), now.to_text())]
@@ -38,6 +46,26 @@ pub(crate) enum Refusal {
     NoRule { issuer: String, claims: String },
     #[error("the token is valid, but lacks a name in the claim `{0}`, from which its rule takes the author")]
     NoAuthor(String),
+}
+
+impl Refusal {
+    /// The label in the metrics.
+    pub(super) const fn reason(&self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown_token",
+            Self::TooLong(_) | Self::Malformed | Self::Claim(_) | Self::Algorithm => "malformed",
+            Self::Issuer(_) => "unknown_issuer",
+            Self::OtherKind(_) | Self::Bound => "other_kind",
+            Self::Key { .. } | Self::UnusableKey { .. } => "unknown_key",
+            Self::KeysPending(_) | Self::KeysUnavailable(_) => "keys_unavailable",
+            Self::Signature => "signature",
+            Self::Audience { .. } => "audience",
+            Self::Expired { .. } => "expired",
+            Self::NotYetValid { .. } => "not_yet_valid",
+            Self::NoRule { .. } => "no_rule",
+            Self::NoAuthor(_) => "no_author",
+        }
+    }
 }
 
 /// A claim, of a length that suits a message.

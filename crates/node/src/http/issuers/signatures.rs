@@ -70,6 +70,6 @@ impl Verifier<Vec<u8>> for RingVerifier {
 }
 
 /// Some issuers write the modulus with a sign byte, which ring refuses.
-fn without_leading_zeros(number: &[u8]) -> &[u8] {
+pub(super) fn without_leading_zeros(number: &[u8]) -> &[u8] {
     &number[number.iter().take_while(|byte| **byte == 0).count()..]
 }

@@ -2,6 +2,8 @@
 
 mod checks;
 mod every_route;
+mod kinds;
+mod operators;
 mod rotation;
 mod rules;
 
@@ -92,6 +94,10 @@ struct Served {
     keys: Option<(u16, String)>,
     /// The address and the path of each request.
     requests: Vec<String>,
+    /// The same of those that had the header `Authorization`.
+    authorized: Vec<String>,
+    /// The `jwks_uri`, if it is not at the issuer.
+    keys_url: Option<&'static str>,
 }
 
 impl Server {
@@ -121,7 +127,13 @@ impl Connector for Server {
                 far.read_line(&mut line).await.unwrap();
                 let path = line.split(' ').nth(1).unwrap();
                 served.lock().requests.push(format!("{address}{path}"));
-                let discovery = json!({"issuer": ISSUER, "jwks_uri": format!("{ISSUER}/keys")});
+                let mut head = String::new();
+                while far.read_line(&mut head).await.unwrap() > 2 {}
+                if head.contains("authorization:") {
+                    served.lock().authorized.push(format!("{address}{path}"));
+                }
+                let keys_url = served.lock().keys_url.unwrap_or("http://localhost/keys");
+                let discovery = json!({"issuer": ISSUER, "jwks_uri": keys_url});
                 let (status, body) = if path == "/keys" { keys } else { (200, discovery.to_string()) };
                 sleep(Duration::from_millis(100)).await;
                 let response = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len());
@@ -140,6 +152,8 @@ fn parse(text: &str) -> Result<Vec<IssuerOptions>, String> {
 struct Node {
     app: App,
     api: Api,
+    /// How long its machine has slept. Timers do not count that.
+    slept: Arc<Mutex<Duration>>,
     _supervisor: Supervisor,
 }
 
@@ -152,7 +166,9 @@ impl Node {
         let (app, writer) = App::in_memory();
         tokio::spawn(writer.run_as_tasks(|| sleep(Duration::from_millis(1))));
         let started = Instant::now();
-        let clock = Arc::new(move || UnixNanos::new(NOW * 1_000_000_000).after(started.elapsed()));
+        let slept = Arc::new(Mutex::new(Duration::ZERO));
+        let of_clock = Arc::clone(&slept);
+        let clock = Arc::new(move || UnixNanos::new(NOW * 1_000_000_000).after(started.elapsed() + *of_clock.lock()));
         let issuers = Issuers::new(parse(&format!("url = '{ISSUER}'\naudience = 'plimsoll'\n{rules}")).unwrap(), clock);
         let access = Access::new(api_tokens.iter().map(|text| text.parse().unwrap()).collect(), None);
         let app = App::new(Inner { access: access.with_issuers(Arc::new(issuers)), ..app.into_inner() });
@@ -161,7 +177,7 @@ impl Node {
         fetching::start(app.access.issuers(), &mut supervisor, &app.projections, Some(&dialer));
         let products = Arc::new(Products::idle(&app));
         let api = api(ROUTES.mount(&app, &products), &app, &products, &CorsOrigins::None, 0);
-        Self { app, api, _supervisor: supervisor }
+        Self { app, api, slept, _supervisor: supervisor }
     }
 
     async fn begin(&self, request: http::request::Builder, token: &str, body: Body) -> Response<Body> {

@@ -55,7 +55,7 @@ pub(super) enum Origin<'a> {
 impl<'a> Origin<'a> {
     pub(super) fn of(app: &'a App, bookmark: &'a Bookmark) -> Result<Self, ApiError> {
         match &app.cluster {
-            _ if app.projections.knows(bookmark.end()) => Ok(Self::Here),
+            _ if app.projections.knows_from_reader(bookmark.end()) => Ok(Self::Here),
             _ if bookmark.position.node == app.projections.identity().node => Err(gone(Unusable::Restored)),
             Some(cluster) => Ok(Self::Member(cluster, cluster.foreign(bookmark).map_err(gone)?)),
             None => Err(gone(Unusable::NoMember)),

@@ -33,7 +33,8 @@ impl ReaderProgress {
         let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
             // The reader may have been in the middle of passing over what it has seen.
             Origin::Here => {
-                (bookmark.position, bookmark.portable.clone().map(|portable| (portable.seen, portable.end)))
+                let position = Position { sequence: bookmark.position.sequence, ..app.projections.position() };
+                (position, bookmark.portable.clone().map(|portable| (portable.seen, portable.end)))
             }
             // The stream would tell the whole store as it arrives.
             Origin::Member(cluster, _) if !cluster.is_ready() && next.0.as_ref().is_none_or(ClosedTime::is_unknown) => {
@@ -80,7 +81,12 @@ impl ReaderProgress {
     /// The id of an event at a position, whose data was read before this call.
     pub(super) fn bookmark(&self, app: &App, position: Position) -> Bookmark {
         let portable = self.seen.clone().zip(app.cluster.as_ref()).map(|(seen, cluster)| cluster.portable(seen));
-        Bookmark { position, portable }
+        let mut bookmark = Bookmark { position, portable };
+        // Other members know only the incarnation.
+        if app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1) {
+            bookmark.position.incarnation = app.projections.run_at(bookmark.end().sequence);
+        }
+        bookmark
     }
 }
 

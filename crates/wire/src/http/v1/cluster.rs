@@ -46,6 +46,38 @@ pub struct ClusterStatus {
     /// The reports that this node has accepted without a quorum. Absent if none waits, and none was refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<BacklogStatus>,
+    /// The issuers of short-lived tokens that have a rule for the caller's tenant.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub issuers: Vec<IssuerStatus>,
+    /// The reasons for which this node has refused a token within the last hour.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_tokens: Vec<RefusedTokens>,
+}
+
+/// An issuer of short-lived tokens, as a node sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct IssuerStatus {
+    /// The claim `iss` of its tokens.
+    pub url: String,
+    /// The number of its keys with which the node can check tokens.
+    pub keys: u64,
+    /// Why the last fetch has failed, or has brought no usable key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<String>,
+}
+
+/// The tokens that a node has refused for one reason.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RefusedTokens {
+    /// The label in `plimsoll_tokens_refused_total`.
+    #[schema(example = "audience")]
+    pub reason: String,
+    /// The number of requests since the node has started.
+    pub count: u64,
+    /// The time of the last request, RFC 3339.
+    pub last_at: String,
+    /// What was wrong with its token. Show it as text.
+    pub last_cause: String,
 }
 
 /// A member, as another node sees it.

@@ -62,6 +62,9 @@ pub struct LedgerStatus {
     pub leader: Option<String>,
     /// The voters: 1 or 3 nodes.
     pub voters: Vec<String>,
+    /// The voters that are not connected to this node, or take no part in the ledger. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub absent_voters: Vec<String>,
     /// The number of events on this node, of all tenants.
     pub applied: u64,
     /// The tenants whose pull requests this node polls while it is the leader. Empty if it has no GitHub token.

@@ -19,7 +19,7 @@ async fn a_refusal_names_the_check_that_has_failed_and_never_has_the_token() {
         (key.token(&json!({"exp": null})), 401, "`exp` is missing"),
         (key.token(&json!({"exp": "never"})), 401, "`exp` is missing or malformed"),
         (key.token(&json!({"nbf": NOW + 300})), 401, "not valid before"),
-        (key.token(&json!({"aud": "vault"})), 401, "another audience"),
+        (key.token(&json!({"aud": "vault"})), 401, "`aud` is \"vault\", and must have \"plimsoll\""),
         (key.token(&json!({"aud": []})), 401, "another audience"),
         (key.token(&json!({"aud": null})), 401, "another audience"),
         (key.token(&json!({"iss": "http://localhost/"})), 401, "trust the token's issuer, \"http://localhost/\""),
@@ -44,7 +44,7 @@ async fn a_refusal_names_the_check_that_has_failed_and_never_has_the_token() {
         ),
         (format!("{}.{}.", parts[0], parts[1]), 401, "signature is wrong"),
         (Key::new("one").token(&json!({})), 401, "signature is wrong"),
-        (Key::new("two").token(&json!({})), 401, "has no key that fits"),
+        (Key::new("two").token(&json!({})), 401, "has no key that fits the token's signature, whose `kid` is \"two\""),
         ("a.b.c".to_owned(), 401, "does not know the token"),
     ];
     assert_eq!(node.status(&good).await, 200);

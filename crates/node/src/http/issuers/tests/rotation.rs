@@ -46,6 +46,47 @@ async fn a_rotation_is_also_picked_up_if_keys_have_no_id() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_key_under_the_old_id_passes_at_once_and_ends_the_old_key() {
+    let [old, new] = ["main", "main"].map(Key::new);
+    let server = Server::with(&[old.jwk()]);
+    let node = Node::start(&server);
+    assert_eq!(node.status(&lasting(&old)).await, 200);
+    server.publish(&[new.jwk()]);
+    assert_eq!(node.status(&lasting(&new)).await, 200);
+    for _ in 0..20 {
+        assert_eq!(node.read(&lasting(&old)).await, (401, "the token's signature is wrong".to_owned()));
+    }
+    assert_eq!(server.fetches(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_was_withdrawn_during_a_sleep_ends_on_waking_and_without_the_issuer_the_keys_stay() {
+    let [leaked, sound] = ["leaked", "sound"].map(Key::new);
+    let server = Server::with(&[leaked.jwk(), sound.jwk()]);
+    let node = Node::start(&server);
+    let tokens = [lasting(&leaked), lasting(&sound)];
+    assert_eq!(node.status(&tokens[0]).await, 200);
+    server.publish(&[sound.jwk()]);
+    *node.slept.lock() += Duration::from_hours(2);
+    assert_eq!([node.status(&tokens[0]).await, node.status(&tokens[1]).await], [401, 200]);
+
+    server.0.lock().keys = None;
+    *node.slept.lock() += Duration::from_hours(2);
+    assert_eq!(node.status(&tokens[1]).await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_configured_server_gets_the_token_for_fetching() {
+    let (key, file) = (Key::new("one"), tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&file, "secret").unwrap();
+    let server = Server::with(&[key.jwk()]);
+    server.0.lock().keys_url = Some("http://127.0.0.2/keys");
+    let node = Node::with(&server, &format!("token_file = {:?}\n{CI_RULE}", file.path()), &[]);
+    assert_eq!(node.status(&lasting(&key)).await, 200);
+    assert_eq!(server.0.lock().authorized, ["localhost:80/.well-known/openid-configuration"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_withdrawn_key_ends_its_tokens_and_their_streams_within_a_quarter_of_an_hour() {
     let leaked = Key::new("leaked");
     for remaining in [vec![Key::new("new").jwk()], Vec::new()] {
@@ -55,7 +96,7 @@ async fn a_withdrawn_key_ends_its_tokens_and_their_streams_within_a_quarter_of_a
         assert_eq!(changes.status(), 200);
         server.publish(&remaining);
         text_of(changes).await;
-        assert!((900..=910).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+        assert!((840..=900).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
         assert_eq!(node.status(&token).await, 401);
     }
 }

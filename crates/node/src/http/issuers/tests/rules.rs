@@ -63,11 +63,41 @@ fn the_first_matching_rule_gives_the_author_and_a_long_one_is_cut() {
 
 #[test]
 fn a_rule_that_would_let_everybody_in_is_refused() {
-    for claims in
-        ["", "claims = {}", "claims = { aud = 'plimsoll', iss = 'https://id.example' }", "claims = { sub = {} }"]
-    {
+    for claims in ["", "claims = {}", "claims = { aud = 'plimsoll', iss = 'https://id.example' }"] {
         let error = parse(&format!("{HEAD}[[rules]]\n{claims}\ntenant = 'acme'\nscopes = ['read']")).unwrap_err();
         assert!(error.starts_with("issuer 1: rule 1: claims: must name a claim"), "{error}");
+    }
+}
+
+#[test]
+fn a_rule_with_an_empty_table_is_refused_at_any_depth() {
+    for (claims, path) in [("{ sub = {} }", "sub"), ("{ org = '1', roles = { admin = {} } }", "roles.admin")] {
+        let error = parse(&format!("{HEAD}{}", rule(claims, ""))).unwrap_err();
+        assert!(error.contains(&format!("claims: {path}: an empty table compares nothing")), "{error}");
+    }
+}
+
+#[test]
+fn scope_and_scp_are_lists_with_spaces_and_no_other_claim_is() {
+    let matches = |conditions: &str, claim: &str, value: Value| {
+        author(&rule(conditions, ""), &json!({"sub": "s", claim: value})).is_ok()
+    };
+    assert!(matches("{ scope = 'read' }", "scope", json!("openid read")));
+    assert!(matches("{ scp = 'read' }", "scp", json!("read openid")));
+    assert!(matches("{ scp = 'read' }", "scp", json!(["openid", "read"])));
+    assert!(matches("{ scope = 'read write' }", "scope", json!("write openid read")));
+    assert!(!matches("{ scope = 'read write' }", "scope", json!("openid read")));
+    assert!(!matches("{ scope = 'read' }", "scope", json!("openid readers")));
+    assert!(!matches("{ scope = '' }", "scope", json!("openid  read")));
+    assert!(!matches("{ name = 'admin' }", "name", json!("not admin")));
+}
+
+#[test]
+fn an_issuer_can_have_several_audiences() {
+    let with = |audience: &str| parse(&format!("url = 'https://id.example'\naudience = {audience}\n{CI_RULE}"));
+    assert_eq!(with("['page', 'tool']").unwrap()[0].audiences, ["page", "tool"]);
+    for wrong in ["[]", "['']", "['page', 7]", "7", "''"] {
+        assert!(with(wrong).unwrap_err().contains("audience: must"), "{wrong}");
     }
 }
 

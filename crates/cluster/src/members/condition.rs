@@ -1,0 +1,62 @@
+//! Asks each member what it cannot do, and answers that question. A member that is fenced or has no ledger looks healthy otherwise.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::time::Duration;
+
+use plimsoll_domain::id::NodeId;
+use plimsoll_store::error::Fence;
+use plimsoll_wire::peer::TELLS_CONDITION;
+use plimsoll_wire::peer::v1::{Condition, PostsRefused, decode_condition, encode_condition};
+use tokio::time::sleep;
+
+use crate::consensus::WeakConsensus;
+use crate::context::Context;
+use crate::net::link::Link;
+
+/// The interval is this much for each member, and at least [`INTERVAL_MIN`]. So a node sends one question a second at most.
+const INTERVAL_PER_MEMBER: Duration = Duration::from_secs(1);
+const INTERVAL_MIN: Duration = Duration::from_secs(5);
+
+/// A member that has just started is fenced, and lacks its ledger, for a moment. So its first answers are checked sooner.
+const FIRST_INTERVAL: Duration = Duration::from_millis(250);
+
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Answers the question `condition`.
+pub(crate) fn answer(context: &Context) -> Vec<u8> {
+    let refuses_posts = match context.projections.fence() {
+        Some(Fence::Clock) => Some(PostsRefused::WrongClock),
+        Some(Fence::Ahead) => Some(PostsRefused::StampsAhead),
+        Some(Fence::Identity | Fence::NoMember) => Some(PostsRefused::NoMember),
+        Some(Fence::Uncompared) | None => context.projections.failure().map(|_| PostsRefused::Disk),
+    };
+    let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
+    let is_out_of_ledger = context.is_out_of_ledger() || !ledger.is_some_and(|ledger| ledger.could_vote());
+    encode_condition(Condition { refuses_posts, is_out_of_ledger })
+}
+
+/// Keeps the roster's copy of a member's condition current.
+pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) -> Infallible {
+    if link.version() < TELLS_CONDITION {
+        return pending().await;
+    }
+    let mut interval = FIRST_INTERVAL;
+    loop {
+        if let Ok(condition) = link.ask_for("condition", Vec::new(), ANSWER_TIME_MAX, decode_condition).await {
+            context.roster.update(node, |peer| peer.condition = condition);
+        }
+        sleep(interval).await;
+        interval = (interval * 2).min(INTERVAL_MIN.max(INTERVAL_PER_MEMBER * context.roster.size()));
+    }
+}
+
+/// The words for `plimsoll status`, which follow the member's name.
+pub(crate) const fn describe(refused: PostsRefused) -> &'static str {
+    match refused {
+        PostsRefused::WrongClock => "is fenced, and refuses posts: its clock is wrong",
+        PostsRefused::StampsAhead => "is fenced, and refuses posts: it has stamps from the future",
+        PostsRefused::NoMember => "is fenced, and refuses posts: see its log",
+        PostsRefused::Disk => "refuses posts: its disk has failed, or is full",
+    }
+}
