@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use plimsoll_client::wire::http::v1::{ComparedChange, Comparison, ComparisonSide, Direction, SideKind};
-use plimsoll_client::{Client, CommitRef, CompareQuery, Consistency, PageQuery, UnixNanos, markdown_text};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{
+    Client, CommitRef, CompareQuery, Consistency, Error, PageQuery, PullRequestName, RepositoryName, UnixNanos,
+    markdown_text,
+};
 use plimsoll_node::platform::system_time;
 
 use crate::checkout::resolved;
@@ -16,6 +20,9 @@ use crate::whereabouts::{or_local, trouble};
 
 /// Longer titles are cut in the table, so that one does not push the last column off the screen.
 const TITLE_LETTERS_MAX: usize = 72;
+
+/// How often a comparison is read from its first page.
+const READINGS_MAX: u32 = 3;
 
 /// How many missing changes the error names.
 const NAMED_MAX: usize = 10;
@@ -56,18 +63,35 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
     if let Some(stale) = &comparison.stale_history {
         printer.remark(format!("{}. Branches and tags may have moved since.", trouble(stale)));
     }
-    if arguments.fail_if_missing { check_missing(&comparison, &arguments.allow, printer) } else { Ok(()) }
+    if arguments.fail_if_missing {
+        check_missing(&comparison, &arguments.allow, printer)?;
+        return doubt_of_sides(&comparison).map_or(Ok(()), |doubt| {
+            Err(Failure::Undoes { detail: format!("{doubt}. Report what runs there with `plimsoll deployed`") })
+        });
+    }
+    if let Some(doubt) = doubt_of_sides(&comparison) {
+        printer.remark(format!("{doubt}."));
+    }
+    Ok(())
+}
+
+fn doubt_of_sides(Comparison { from, to, .. }: &Comparison) -> Option<String> {
+    [from, to]
+        .into_iter()
+        .find_map(|side| Some(one_line(&format!("{} may have other changes: {}", side.name, side.doubt.as_ref()?))))
 }
 
 fn check_missing(
-    Comparison { from, to, items, .. }: &Comparison,
+    Comparison { repository, from, to, items, .. }: &Comparison,
     allowed: &[String],
     printer: &mut Printer,
 ) -> Result<(), Failure> {
+    let repository = repository.as_deref().map(RepositoryName::new);
+    let is_named = |change: &ComparedChange, name: &String| is_named(change, repository.as_ref(), name.trim());
     let mut missing = Vec::new();
     for change in items.iter().filter(|change| change.is_missing()) {
         let what = format!("{}{}", if change.reason.is_none() { "the revert of " } else { "" }, change.label());
-        if allowed.iter().any(|name| is_named(change, name.trim())) {
+        if allowed.iter().any(|name| is_named(change, name)) {
             printer.remark(format!("It is allowed that {what} is missing."));
         } else {
             missing.push(what);
@@ -75,6 +99,9 @@ fn check_missing(
     }
     if missing.is_empty() {
         return Ok(());
+    }
+    for unused in allowed.iter().filter(|name| !name.is_empty() && !items.iter().any(|change| is_named(change, name))) {
+        printer.remark(format!("--allow {} names no change of this comparison.", one_line(unused)));
     }
     let more = if missing.len() > NAMED_MAX { " and more" } else { "" };
     let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
@@ -99,10 +126,18 @@ async fn all_pages(client: &Client, arguments: &CompareArguments) -> Result<Comp
     sides.repository.clone_from(&arguments.repository);
     // A gate must not miss the hotfix that another region has just reported.
     let consistency = if arguments.fail_if_missing { Consistency::Latest } else { arguments.consistency.into() };
-    let read = async |page| {
-        let found = client.compare(&sides, &PageQuery { limit: Some(1_000), page }, consistency).await;
-        found.map_err(or_local("compare"))
-    };
+    let mut attempts = 1;
+    loop {
+        match read_pages(client, &sides, consistency).await {
+            // The changes are no longer those of the first page.
+            Err(error) if error.kind() == Some(Kind::PositionGone) && attempts < READINGS_MAX => attempts += 1,
+            read => return read.map_err(or_local("compare")),
+        }
+    }
+}
+
+async fn read_pages(client: &Client, sides: &CompareQuery, consistency: Consistency) -> Result<Comparison, Error> {
+    let read = async |page| client.compare(sides, &PageQuery { limit: Some(1_000), page }, consistency).await;
     let mut whole = read(None).await?;
     while let Some(next) = whole.next.take() {
         let page = read(Some(next)).await?;
@@ -118,17 +153,20 @@ fn both_sides<'a>((from, to): (&'a str, &'a str)) -> (&'a str, Option<&'a str>) 
     (or_head(from), Some(or_head(to.strip_prefix('.').unwrap_or(to))))
 }
 
-/// By its number, alone or after its repository or in its URL, or by its commit. A backport stands for its original.
-fn is_named(change: &ComparedChange, name: &str) -> bool {
+/// Whether a name is that of a change in `repository`. A backport stands for its original. Unlike `where`, this takes no abbreviated
+/// repository: only the node knows whether `web` is ambiguous.
+fn is_named(change: &ComparedChange, repository: Option<&RepositoryName>, name: &str) -> bool {
+    let is_here = |named: &RepositoryName| named.as_str().is_empty() || Some(named) == repository;
     let copy = change.evidence.as_ref().map(|copy| (&copy.pull_request, &copy.commit));
-    let name = name.trim_end_matches('/').to_ascii_lowercase();
-    let (place, number) = name.rsplit_once(['#', '!', '/']).unwrap_or(("", &name));
-    let repository = change.of.split(['#', '@']).next().unwrap_or_default();
-    let is_here = place.is_empty() || format!("/{place}/").contains(&format!("/{repository}/"));
-    [(&change.pull_request, &change.commit)].into_iter().chain(copy).any(|(pull_request, commit)| {
-        (is_here && pull_request.as_ref().is_some_and(|own| own.trim_start_matches(['#', '!']) == number))
-            || CommitRef::parse(&name).is_some_and(|named| commit.starts_with(named.digits()))
-    })
+    let mut forms = [(&change.pull_request, &change.commit)].into_iter().chain(copy);
+    if let Some(named) = PullRequestName::typed(name) {
+        let has_number = |own: &str| PullRequestName::numbered(own).is_some_and(|own| own.number == named.number);
+        is_here(&named.repository) && forms.any(|(number, _)| number.as_deref().is_some_and(has_number))
+    } else if let Some(named) = CommitRef::parse(name) {
+        named.may_be_in(repository) && forms.any(|(_, commit)| commit.starts_with(named.digits()))
+    } else {
+        false
+    }
 }
 
 fn text(comparison: &Comparison, now: UnixNanos) -> String {

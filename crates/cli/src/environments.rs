@@ -12,7 +12,7 @@ use crate::checkout;
 use crate::failure::Failure;
 use crate::options::{ConsistencyArguments, PageArguments};
 use crate::printer::pagination::{Layout, print_pages};
-use crate::printer::table::{NOTHING, short, table, to_the_second};
+use crate::printer::table::{NOTHING, table, to_the_second};
 use crate::printer::{Lines, Printer};
 use crate::whereabouts::subject;
 
@@ -137,7 +137,7 @@ async fn surprise(client: &Client, Environment { name, current, .. }: &Environme
     let query = PageQuery { limit: Some(2), page: None };
     let history =
         timeout(HISTORY_TIMEOUT, client.environment_history(name, &query, Consistency::Local)).await.ok()?.ok()?;
-    let repository = |deployment: &Deployment| Some(deployment.commit.as_ref()?.rsplit_once('@')?.0.to_owned());
+    let repository = |deployment: &Deployment| CommitRef::parse(deployment.commit.as_ref()?)?.repository;
     match &history.items[..] {
         [first] if first == current => Some(format!("{name} is a new environment.")),
         [_, before] => {
@@ -160,10 +160,11 @@ pub(crate) async fn list(
         client.environments(query, consistency.into()).await.map_err(Failure::request("list the environments"))
     };
     let layout = Layout::Table(["environment", "package", "commit", "since", "by"], |one: &Environment| {
-        let Deployment { package_name, deployed_at, deployed_by, .. } = &one.current;
+        let Deployment { package_name, deployed_at, deployed_by, doubt, .. } = &one.current;
         let package = or_nothing(package_name.as_ref());
         let name = if one.current.pending { format!("{} (pending)", one.name) } else { one.name.clone() };
-        [name, package, short_commit(&one.current), to_the_second(deployed_at), deployed_by.clone()]
+        let by = doubt.as_ref().map_or_else(|| deployed_by.clone(), |doubt| format!("{deployed_by} ({doubt})"));
+        [name, package, short_commit(&one.current), to_the_second(deployed_at), by]
     });
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }
@@ -200,6 +201,7 @@ fn details(Environment { name, current, retained_package_ids }: &Environment) ->
         ("package", package.map(|(name, id)| format!("{name} {id}"))),
         ("digest", current.manifest_digest.clone()),
         ("commit", current.commit.clone()),
+        ("doubt", current.doubt.clone()),
         ("image", current.image.clone()),
         ("url", current.url.clone()),
         ("source", current.source.clone()),
@@ -218,10 +220,13 @@ fn history_row(deployment: &Deployment) -> [String; 5] {
 }
 
 fn short_commit(deployment: &Deployment) -> String {
-    let Some(commit) = &deployment.commit else { return or_nothing(deployment.image.as_ref()) };
-    commit
-        .rsplit_once('@')
-        .map_or_else(|| short(commit).to_owned(), |(repository, id)| format!("{repository}@{}", short(id)))
+    match deployment.commit.as_deref().and_then(CommitRef::parse) {
+        Some(commit) => match &commit.repository {
+            Some(repository) => format!("{repository}@{}", commit.short()),
+            None => commit.short().to_owned(),
+        },
+        None => or_nothing(deployment.image.as_ref()),
+    }
 }
 
 fn or_nothing(text: Option<&String>) -> String {

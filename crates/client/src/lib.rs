@@ -111,7 +111,7 @@ pub use plimsoll_domain::projection::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX};
 #[doc(hidden)]
 pub use plimsoll_domain::split_mix::SplitMix64;
 pub use plimsoll_domain::timestamp::UnixNanos;
-pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, RepositoryName, markdown_text};
+pub use plimsoll_domain::whereabouts::{CommitRef, ImageRef, PullRequestName, RepositoryName, markdown_text};
 pub use plimsoll_wire as wire;
 pub use positions::is_portable;
 pub use post::{PostOptions, Posted, Precondition};

@@ -13,6 +13,6 @@ mod version_text;
 pub use commit_ref::CommitRef;
 pub use environment_prefix::EnvironmentPrefix;
 pub use markdown::markdown_text;
-pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName};
+pub use pull_request_name::{PullRequestId, PullRequestName, RepositoryName, pasted_url};
 pub use tag_ref::TagRef;
 pub use version_text::{ImageRef, commit_digits_in, tags_for};

@@ -21,6 +21,7 @@ pub mod github;
 pub(crate) mod gitlab;
 mod listing;
 mod merges;
+mod objections;
 pub(crate) mod options;
 mod pace;
 pub(crate) mod poller;
@@ -28,6 +29,7 @@ mod polling;
 mod recorder;
 mod report;
 pub(crate) mod settings;
+mod standing;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;

@@ -94,6 +94,7 @@ impl Products {
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
             metrics: Arc::default(),
+            dialer: dialer.clone(),
         });
         forges::start(&forges, supervisor, dialer.as_ref());
 

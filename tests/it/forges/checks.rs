@@ -151,3 +151,48 @@ fn a_workflow_can_be_required_only_if_it_ran_and_its_failure_lasts_until_it_pass
     team.server.add(&[workflow(4, &b, "success", &json!({"id": 2, "path": "api.yml"}))]);
     team.until_known("web", &["A green", "B green", "C green"]);
 }
+
+/// <https://github.com/dawidd6/action-download-artifact/issues/147>
+#[test]
+fn a_workflow_that_is_listed_late_takes_green_back_from_its_commit_and_from_later_ones() {
+    let mut team = Team::at("github", &["web.yml"]);
+    let [a, b, c] = team.commits.clone();
+    team.server.add(&[(1, &a), (2, &b), (3, &c)].map(|(second, commit)| run_of("web.yml", second, commit, "success")));
+    team.serve(1, &team.tables("web", 1).replace("checks =", "checks_if_run = ['api.yml']\nchecks ="));
+    team.until_known("web", &["A green", "B green", "C green"]);
+    let late =
+        |second, changes: Value| workflow(second, &b, "failure", &with(json!({"id": 4, "path": "api.yml"}), &changes));
+    team.server.add(&[late(4, json!({"status": "in_progress", "conclusion": null}))]);
+    team.until_known("web", &["A green", "C green"]);
+    team.server.add(&[late(5, json!({}))]);
+    team.until_known("web", &["A green", "B failed"]);
+    team.server.add(&[late(6, json!({"conclusion": "success"}))]);
+    team.until_known("web", &["A green", "B green", "C green"]);
+}
+
+#[test]
+fn a_fresh_status_does_not_excuse_a_workflow_while_no_run_of_the_push_is_listed() {
+    let mut team = Team::at("github", &["buildkite/web"]);
+    let [a, b, c] = team.commits.clone();
+    let just_now = 86_400;
+    team.server.add(&[status(1, &a, "buildkite/web", "success")]);
+    team.server.add(&[status(just_now, &b, "buildkite/web", "success"), run_of("docs.yml", 2, &b, "success")]);
+    team.server.add(&[status(just_now + 60, &c, "buildkite/web", "success")]);
+    team.serve(1, &team.tables("web", 1).replace("checks =", "checks_if_run = ['api.yml']\nchecks ="));
+    team.until_polled("web");
+    team.until_known("web", &["A green", "B green"]);
+}
+
+#[test]
+fn a_list_that_lags_does_not_excuse_a_workflow_whose_failure_was_delivered() {
+    let mut team = Team::at("github", &["web.yml"]);
+    let c = team.commits[2].clone();
+    team.server.add(&[run_of("web.yml", 1, &c, "success")]);
+    team.serve(1, &team.tables("web", 1).replace("checks =", "checks_if_run = ['api.yml']\nchecks ="));
+    team.until_known("web", &["C green"]);
+    team.deliver("web", &run_of("api.yml", 2, &c, "failure"));
+    let asked = || team.server.count(&format!("head_sha={c}"));
+    let before = asked();
+    plimsoll_tests::cluster::until("the commit is polled again", || asked() >= before + 2);
+    assert_eq!(team.knowledge("web"), ["C failed"]);
+}

@@ -3,6 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_tests::cli::run;
 use serde_json::{Value, json};
 
 use super::github::deployment;
@@ -73,6 +74,82 @@ fn with_deployed_by_only_the_named_workflows_and_tasks_deploy_and_nothing_is_in_
         by_job(&team, 3, &c, "plan.yml", "push"),
     ];
     assert_steps(&mut team, "deployed_by = ['deploy:web', 'nightly.yml']", &facts, ["running", "running", "behind"]);
+}
+
+/// <https://github.com/orgs/community/discussions/57013>
+#[test]
+fn a_rollback_by_hand_leaves_a_doubt_for_every_change_although_its_record_has_the_running_commit() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let b = team.commits[1].clone();
+    let facts = [
+        by_job(&team, 1, &b, "deploy.yml", "push"),
+        by_job(&team, 2, &b, "deploy.yml", "workflow_dispatch"),
+        by_job(&team, 3, &b, "nightly.yml", "schedule"),
+    ];
+    let doubt = "a job for the event workflow_dispatch may have deployed any commit since";
+    let [running, behind] = ["running", "behind"].map(|state| format!("{state} {doubt}"));
+    assert_steps(&mut team, "", &facts, [&running, &running, &behind]);
+    let path = "/environments/acme%2Fpolled%2Fproduction";
+    let etag = team.trunk.node().get(path).header("etag").to_owned();
+    assert_eq!(team.trunk.node().send("GET", path, &[("if-none-match", &etag)], &[]).json()["doubt"], doubt);
+    assert!(run(&team.trunk.node().url, &["environments", "--output", "text"]).answers.contains(doubt));
+    let gate = ["compare", "production", "main", "--repository", "acme/polled", "--fail-if-missing"];
+    assert_eq!(run(&team.trunk.node().url, &gate).code, 4);
+    team.server.add(&[by_job(&team, 4, &b, "deploy.yml", "push")]);
+    team.until_running(&format!("acme/polled@{b}"), &["production running"]);
+    assert_eq!(run(&team.trunk.node().url, &gate).code, 0);
+}
+
+#[test]
+fn deployed_by_does_not_vouch_for_the_commit_of_a_run_that_another_run_has_started() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let [a, _, c] = team.commits.clone();
+    let facts = [by_job(&team, 1, &a, "deploy.yml", "push"), by_job(&team, 2, &c, "deploy.yml", "workflow_run")];
+    let doubt = "a job for the event workflow_run may have deployed any commit since";
+    let [running, behind] = ["running", "behind"].map(|state| format!("{state} {doubt}"));
+    assert_steps(&mut team, "deployed_by = ['deploy.yml']", &facts, [&running, &behind, &behind]);
+}
+
+#[test]
+fn a_team_can_say_that_a_job_deploys_the_commit_of_its_run() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let [_, b, c] = team.commits.clone();
+    let facts = [by_job(&team, 1, &b, "deploy-eu.yml", "workflow_dispatch"), by_job(&team, 2, &c, "plan.yml", "push")];
+    let keys = "deploys_run_commit = ['deploy*']\ndeployed_by = ['deploy*']";
+    assert_steps(&mut team, keys, &facts, ["running", "running", "behind"]);
+}
+
+#[test]
+fn a_run_by_hand_that_fails_for_the_running_commit_is_a_doubt() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let b = team.commits[1].clone();
+    let mut failed = by_job(&team, 2, &b, "deploy.yml", "workflow_dispatch");
+    failed.delivery["deployment_status"]["state"] = "failure".into();
+    failed.listed[0].1["state"] = "failure".into();
+    let facts = [by_job(&team, 1, &b, "deploy.yml", "push"), failed];
+    let doubted = "running a deployment of this commit has failed since";
+    assert_steps(&mut team, "", &facts, [doubted, doubted, "behind"]);
+}
+
+#[test]
+fn a_run_by_hand_on_a_tag_deploys_that_tag() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    team.trunk.git(&["tag", "v1.0.0", &team.commits[1]]);
+    let mut fact = by_job(&team, 1, &team.commits[1], "deploy.yml", "workflow_dispatch");
+    fact.delivery["deployment"]["ref"] = "v1.0.0".into();
+    fact.listed[1].1["ref"] = "v1.0.0".into();
+    assert_steps(&mut team, "", &[fact], ["running", "running", "behind"]);
+}
+
+#[test]
+fn a_job_whose_run_cannot_be_read_is_a_doubt() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let [a, b, _] = team.commits.clone();
+    let log_url = json!({"log_url": "https://git.example/acme/web/actions/runs/2/job/1"});
+    let facts = [deployment(1, &a, "success", &json!({})), deployment(2, &b, "success", &log_url)];
+    let doubt = "a job may have deployed any commit since: the forge does not say what started it";
+    let [running, behind] = ["running", "behind"].map(|state| format!("{state} {doubt}"));
+    assert_steps(&mut team, "", &facts, [&running, &behind, &behind]);
 }
 
 #[test]

@@ -136,3 +136,16 @@ fn the_newest_success_runs_however_old_it_is() {
     let history = team.get("/environments/acme%2Fpolled%2Fproduction/history");
     assert_eq!(history["items"].as_array().unwrap().len(), 2, "{history}");
 }
+
+#[test]
+fn a_commit_with_the_number_of_a_pull_request_that_was_closed_without_a_merge_is_a_doubt() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    let titled = team.trunk.commit("Cache the search (#7)");
+    team.trunk.commit("Remove the search\n\nCloses #8");
+    team.server.add(&[pull_request(7, &titled, &json!({"merged": false, "merged_at": null}))]);
+    team.serve(1, &team.tables("web", 1));
+    team.until_polled("web");
+    let merged = |change| team.steps(change, "merged").join("; ");
+    assert!(merged("#7").contains("its forge says that it was closed without a merge"), "{}", merged("#7"));
+    assert!(merged("#8").contains("its forge has reported no merge"), "{}", merged("#8"));
+}

@@ -54,6 +54,69 @@ pub(super) fn deployment(second: u64, commit: &str, status: &str, environment: &
     Fact { event: "deployment", delivery, listed: vec![("deployments".into(), listed)] }
 }
 
+/// The record that a job leaves in a pipeline of `main`.
+fn by_job(second: u64, commit: &str, job: &str, source: &str) -> Fact {
+    let mut fact = deployment(second, commit, "success", "production");
+    fact.delivery = with(fact.delivery, &json!({"deployable_id": second, "ref": "main"}));
+    let job = json!({"name": job, "finished_at": listed_time(second), "pipeline": {"source": source}});
+    fact.listed[0].1 = with(fact.listed[0].1.clone(), &json!({"deployable": job, "ref": "main"}));
+    fact
+}
+
+/// <https://gitlab.com/gitlab-org/gitlab/-/issues/208655>
+#[test]
+fn only_the_job_of_a_push_proves_its_commit() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [a, _, c] = team.commits.clone();
+    team.server.add(&[by_job(1, &a, "deploy", "push")]);
+    team.serve(1, &team.tables("web", 1));
+    team.until_known("web", &["production runs A"]);
+    let events =
+        [("merge_request_event", &c[..7]), ("schedule", &c[..7]), ("web", "any commit"), ("trigger", "any commit")];
+    for (second, (source, commit)) in (2..).zip(events) {
+        let fact = by_job(second, &c, "plan", source);
+        team.server.add(std::slice::from_ref(&fact));
+        team.deliver("web", &fact);
+        team.until_running(
+            &c,
+            &[&format!("production behind a job for the event {source} may have deployed {commit} since")],
+        );
+    }
+    assert_eq!(team.knowledge("web"), ["production runs A"]);
+}
+
+#[test]
+fn jobs_can_be_named_and_a_delivery_gets_its_job_from_the_api() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [_, b, c] = team.commits.clone();
+    let facts = [by_job(100, &b, "roll out", "web"), by_job(200, &c, "plan", "push")];
+    team.server.add(&facts);
+    let keys = "deployed_by = ['deploy']\ndeploys_run_commit = ['roll *']\ndeployments =";
+    team.serve(1, &(team.tables("polled", 1) + &team.tables("hooked", 0)).replace("deployments =", keys));
+    facts.iter().for_each(|fact| team.deliver("hooked", fact));
+    team.until_polled("polled");
+    for name in ["polled", "hooked"] {
+        team.until_running(&format!("acme/{name}@{b}"), &["production running"]);
+        assert_eq!(team.knowledge(name), ["production runs B"]);
+    }
+}
+
+#[test]
+fn a_delivery_whose_job_cannot_be_read_is_a_doubt_until_a_poll_finds_the_job() {
+    let mut team = Team::at("gitlab", &["pipeline"]);
+    let [a, b, _] = team.commits.clone();
+    team.server.add(&[by_job(100, &a, "deploy", "push")]);
+    team.serve(1, &team.tables("web", 1));
+    team.until_known("web", &["production runs A"]);
+    let mut fact = by_job(200, &b, "deploy", "push");
+    fact.delivery["status_changed_at"] = delivered_time(202).into();
+    team.deliver("web", &fact);
+    let doubted = "production behind a job may have deployed any commit since: the forge does not say what started it";
+    team.until_running(&b, &[doubted]);
+    team.server.add(&[fact]);
+    team.until_running(&b, &["production running"]);
+}
+
 /// A pipeline can pass although its deployment has failed: <https://github.com/apache/devlake/issues/7089>
 #[test]
 fn pipelines_of_pushes_and_successful_deployments_count() {

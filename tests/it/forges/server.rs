@@ -166,6 +166,18 @@ impl State {
                     None => return (404, String::new(), String::new()),
                 }
             }
+            ["", "projects", _, "deployments", id] => {
+                match self
+                    .lists
+                    .get("deployments")
+                    .into_iter()
+                    .flatten()
+                    .find(|one| one["id"].as_u64() == id.parse().ok())
+                {
+                    Some(deployment) => (deployment.clone(), String::new()),
+                    None => return (404, String::new(), String::new()),
+                }
+            }
             ["", "projects", _, "pipelines", id] => (self.lists[&format!("pipelines/{id}")][0].clone(), String::new()),
             ["", "repos", _, _, list @ ..] | ["", "projects" | "repositories", _, list @ ..] => {
                 self.page(&list.join("/"), query)

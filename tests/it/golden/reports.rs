@@ -77,6 +77,15 @@ fn golden_commands_events_and_rows_of_reports() {
 }
 
 #[test]
+fn golden_command_that_requires_a_check_again() {
+    let commit = CommitId::parse(&"a".repeat(40)).unwrap();
+    let require = command(1, of_queue(Action::Require { commit, check: Label::new("api.yml") }));
+    assert_eq!(known_since(&require.body), 18);
+    let question = Question::Commands { ledger: LedgerId::new(7), commands: vec![require] };
+    expect_frame(18, "ledger-asks-require", &question, &encode_question(&question), decode_question);
+}
+
+#[test]
 fn golden_records_of_a_backlog() {
     let kept = (NOW, command(1, story().remove(0).1));
     expect_record("backlog-report", &kept, &encode_kept_command(kept.0, &kept.1), |bytes| {

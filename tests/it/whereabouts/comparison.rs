@@ -1,5 +1,6 @@
 //! What is in this deploy?
 
+use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
 use super::repositories::{change, entry, follow, follow_with, until_step};
@@ -38,6 +39,10 @@ fn a_deployment_shows_what_it_brings_and_is_stopped_before_it_undoes_a_hotfix() 
     let gate =
         |allowed: &str| team.run(&["compare", "production", &head, "--fail-if-missing", "--allow", allowed]).code;
     assert_eq!(["#44", "acme/api#4"].map(gate), [4; 2]);
+    let nested = ["other/acme/web#4", "acme/web/tools#4", "https://git.example/acme/web/tools/-/merge_requests/4"];
+    assert_eq!(nested.map(gate), [4; 3]);
+    assert_eq!(["https://git.example/acme/web/issues/4", &format!("acme/api@{hotfix}")].map(gate), [4; 2]);
+    assert_eq!(["https://git.example/acme/web/pull/4/files", "git.example/acme/web/pull/4"].map(gate), [0; 2]);
     assert_eq!(["#4", "4", "Acme/Web#4", "https://git.example/acme/web/pull/4", &hotfix[..8]].map(gate), [0; 5]);
 }
 
@@ -80,6 +85,26 @@ fn later_pages_compare_the_same_commits_after_the_environment_has_moved() {
         team.trunk.node().get(&format!("/compare?from=eu&limit=1&page={}", first["next"].as_str().unwrap())).json();
     assert_eq!([changes(&first), changes(&second)], [["arrives - acme/web#2"], ["arrives - acme/web#3"]]);
     assert_eq!((&second["arrives"], &second["next"]), (&json!(2), &Value::Null));
+}
+
+#[test]
+fn a_later_page_is_refused_where_the_list_of_changes_differs() {
+    let team = follow(1);
+    let first_commit = change(&team, "file", "Prepare the cart");
+    let [.., head] = ["Keep the cart", "Round each line"].map(|title| change(&team, "file", title));
+    until_step(&team, &head, "merged merged main");
+    let node = team.trunk.node();
+    let first = node.get("/compare?from=v1.0.0&to=main&limit=1").json();
+    assert_eq!((&first["arrives"], &first["items"][0]["commit"]), (&json!(3), &json!(first_commit)));
+    let later = |page: &str| node.get(&format!("/compare?from=v1.0.0&to=main&page={page}"));
+    let page = first["next"].as_str().unwrap();
+    assert_eq!(later(page).json()["items"].as_array().unwrap().len(), 2);
+
+    // These are the pages of a member that knows other merges, and of one that has a commit which git no longer has.
+    let text = String::from_utf8(HEXLOWER.decode(&page.as_bytes()[1..]).unwrap()).unwrap();
+    for other in [format!("{text}0"), text.replace(&head, &"f".repeat(40))] {
+        assert_eq!(later(&format!("m{}", HEXLOWER.encode(other.as_bytes()))).problem(), "position-gone");
+    }
 }
 
 #[test]

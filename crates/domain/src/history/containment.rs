@@ -67,6 +67,10 @@ pub enum Doubt {
     SharesNumber(Vertex),
     /// The commit is from before the repository began to count from #1 again.
     NumberOfFormerProject,
+    /// A commit has the number, but the forge says that the pull request was closed without a merge.
+    ClosedWithoutMerge,
+    /// Only a line `Closes #7` has the number, and the forge has reported no merge.
+    MergeNotReported,
 }
 
 /// What a commit has of a change.

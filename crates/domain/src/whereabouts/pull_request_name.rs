@@ -12,6 +12,9 @@ const BEFORE_NUMBER: [&str; 5] = ["pull", "pulls", "-/merge_requests", "merge_re
 /// The same at Azure DevOps and Gerrit. Their URLs are compared with letter case, so they cannot be rebuilt from a name.
 const BEFORE_NUMBER_ELSEWHERE: [&str; 2] = ["pullrequest", "+"];
 
+/// What stands between a repository and a number.
+const SIGNS: [char; 2] = ['#', '!'];
+
 /// People leave out the scheme before these. Another first part with a dot may as well be a group of GitLab.
 const PUBLIC_FORGES: [&str; 5] = ["github.com/", "gitlab.com/", "bitbucket.org/", "codeberg.org/", "dev.azure.com/"];
 
@@ -57,9 +60,31 @@ pub struct PullRequestName {
 impl PullRequestName {
     /// Reads `acme/web#7`, or GitLab's `acme/web!7`.
     pub fn parse(text: &str) -> Option<Self> {
-        let (repository, digits) = text.rsplit_once(['#', '!'])?;
+        let (repository, _) = text.rsplit_once(SIGNS)?;
         let is_path = !repository.is_empty() && !repository.contains([':', ' ']);
-        Some(Self { number: number(digits).filter(|_| is_path)?, repository: RepositoryName::new(repository) })
+        if is_path { Self::numbered(text) } else { None }
+    }
+
+    /// Reads a number after any spelling of a repository. In `#7`, the name of the repository is empty.
+    pub fn numbered(text: &str) -> Option<Self> {
+        let (repository, digits) = text.rsplit_once(SIGNS)?;
+        Some(Self { repository: RepositoryName::new(repository), number: number(digits)? })
+    }
+
+    /// Reads `5273`, which a shell does not take for a comment. Seven digits are a commit.
+    pub fn bare(text: &str) -> Option<Self> {
+        if text.len() >= 7 {
+            return None;
+        }
+        Some(Self { repository: RepositoryName::new(""), number: number(text)? })
+    }
+
+    /// Reads all that people type or paste for a pull request: a URL, `acme/web#7`, `#7` or `7`.
+    pub fn typed(text: &str) -> Option<Self> {
+        match pasted_url(text) {
+            Some(url) => Self::of(&url).or_else(|| Self::numbered(text)),
+            None => Self::numbered(text).or_else(|| Self::bare(text)),
+        }
     }
 
     /// The name in a URL; `None` for a forge whose URLs are not known.
@@ -118,6 +143,14 @@ impl PullRequestId {
     pub fn is_at_gitlab(&self) -> bool {
         self.is_merge_request || self.url.as_ref().is_some_and(|url| url.as_str().contains("/merge_requests/"))
     }
+}
+
+/// Reads the URL of a pull request, also without the scheme, which browsers hide.
+pub fn pasted_url(text: &str) -> Option<PullRequestUrl> {
+    PullRequestUrl::parse_typed(text).ok().or_else(|| {
+        let url = PullRequestUrl::parse_typed(&format!("https://{text}")).ok()?;
+        (url.forge().contains('.') && PullRequestName::of(&url).is_some()).then_some(url)
+    })
 }
 
 /// Digits without a sign.

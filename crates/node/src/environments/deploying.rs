@@ -231,7 +231,7 @@ impl Deploying<'_> {
             retained: Vec::new(),
         };
         let mut environment =
-            environments.environment_json(&environment.unwrap_or_else(deleted), &environments.epochs()?);
+            environments.environment_json(&environment.unwrap_or_else(deleted), &environments.epochs()?)?;
         environment.current.pending = is_kept;
         Ok(v1::DeploymentReceipt { environment, current, warning })
     }

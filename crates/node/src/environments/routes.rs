@@ -59,8 +59,8 @@ async fn list_environments(
     let found = environments.by_name(after, limit + 1).await?;
     let next = (found.len() > limit).then(|| page::encode(List::Environments, found[limit - 1].name.as_str()));
     let epochs = reading.epochs()?;
-    let items =
-        found.iter().take(limit).map(|environment| environments.environment_json(environment, &epochs)).collect();
+    let items = found.iter().take(limit).map(|environment| environments.environment_json(environment, &epochs));
+    let items = items.collect::<Result<_, _>>()?;
     reading.tagged(&v1::EnvironmentPage { items, next })
 }
 
@@ -81,9 +81,14 @@ async fn get_environment(
 ) -> Result<Response, ApiError> {
     let environments = all.of(&reading.ledger, &reading.tenant)?;
     let environment = environments.get(&name)?.ok_or_else(|| reading.not_found(ENVIRONMENT))?;
-    let shown = environments.environment_json(&environment, &reading.epochs()?);
+    let shown = environments.environment_json(&environment, &reading.epochs()?)?;
     if shown.current.pending {
         return reading.tagged(&shown);
+    }
+    if shown.current.doubt.is_some() {
+        // A doubt does not change the version, so 304 would hide it.
+        let etag = [(header::ETAG, entity_tag(Version::new(shown.current.version)))];
+        return Ok((etag, reading.answer(&shown)).into_response());
     }
     reading.with_tag(&shown.current.version.to_string(), to_json(&shown))
 }

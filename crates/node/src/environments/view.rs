@@ -180,12 +180,27 @@ impl<'a> Environments<'a> {
         epochs(&self.ledger.tenant(self.tenant))
     }
 
-    pub(super) fn environment_json(&self, environment: &Environment, epochs: &Epochs) -> v1::Environment {
-        v1::Environment {
+    pub(super) fn environment_json(
+        &self,
+        environment: &Environment,
+        epochs: &Epochs,
+    ) -> Result<v1::Environment, LedgerError> {
+        Ok(v1::Environment {
             name: environment.name.to_string(),
-            current: self.deployment_json(&environment.current, epochs),
+            current: self.current_json(environment, epochs)?,
             retained_package_ids: environment.retained.iter().map(ToString::to_string).collect(),
-        }
+        })
+    }
+
+    /// The deployment that runs, with the doubt about it.
+    pub(crate) fn current_json(
+        &self,
+        environment: &Environment,
+        epochs: &Epochs,
+    ) -> Result<v1::Deployment, LedgerError> {
+        let objection = self.objections(&environment.name)?.and_then(|all| all.withdrawn.or(all.unclear));
+        let doubt = objection.map(|objection| objection.reason.to_string());
+        Ok(v1::Deployment { doubt, ..self.deployment_json(&environment.current, epochs) })
     }
 
     pub(crate) fn deployment_json(&self, deployment: &Deployment, epochs: &Epochs) -> v1::Deployment {
@@ -204,6 +219,7 @@ impl<'a> Environments<'a> {
             deployed_by: deployment.deployed_by.to_string(),
             source: Some(deployment.source().name().to_owned()),
             pending,
+            doubt: None,
         }
     }
 

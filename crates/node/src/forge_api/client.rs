@@ -19,6 +19,7 @@ use super::account::{Account, Line, Sessions};
 use super::forge::Forge;
 use super::metrics::{GithubMetrics, Outcome};
 use super::poll_error::PollError;
+use super::rate_limit::Api;
 use super::response_class::{Allowance, ResponseClass};
 use crate::http::remote_server::{Answer, Dialer, Keep, Unanswered};
 use crate::http::secret::Secret;
@@ -102,9 +103,13 @@ impl Client {
 
     /// Asks GitHub's GraphQL API, for the few things that its REST API does not tell.
     pub(crate) async fn query(&self, query: &str) -> Result<serde_json::Value, PollError> {
-        let path = format!("{}/graphql", self.account.api.path().trim_end_matches("/v3"));
+        let path = self.graphql_path();
         let response = self.ask(&path, Call::Write(&Method::POST, &serde_json::json!({"query": query}))).await?;
         Ok(serde_json::from_slice(&response.answer.body).unwrap_or_default())
+    }
+
+    fn graphql_path(&self) -> String {
+        format!("{}/graphql", self.account.api.path().trim_end_matches("/v3"))
     }
 
     /// How long polls have to wait, because no more than half of the token's rate limit is left.
@@ -135,7 +140,8 @@ impl Client {
     async fn send_once(&self, path: String, call: Call<'_>) -> Result<Response, SendError> {
         let session = self.sessions.of(&self.account).map_err(SendError::TokenFile)?;
         let mut line = session.line.lock().await;
-        if let Some(wait) = line.limit.wait() {
+        let api = if path == self.graphql_path() { Api::Graphql } else { Api::Rest };
+        if let Some(wait) = line.limit.wait(api) {
             return Err(SendError::Limited(wait));
         }
         let mut answer = self.exchange(&mut line, session.token.as_ref(), &path, call).await.map_err(|error| {
@@ -146,9 +152,11 @@ impl Client {
             // A gateway may repeat the header in its error, which goes into the log and the status.
             answer.body = String::from_utf8_lossy(&answer.body).replace(token.reveal(), "[token]").into();
         }
-        let class = line.limit.observe(&answer, (self.clock)());
+        let class = line.limit.observe(api, &answer, (self.clock)());
         self.count(class.outcome());
-        if let Some((allowance, (metrics, tenant))) = Allowance::of(&answer.headers).zip(self.metrics.as_ref()) {
+        if api == Api::Rest
+            && let Some((allowance, (metrics, tenant))) = Allowance::of(&answer.headers).zip(self.metrics.as_ref())
+        {
             metrics.has_left(tenant, allowance.remaining);
         }
         match class {

@@ -16,8 +16,10 @@ pub(crate) struct ForgeOptions {
     pub(crate) path: RepositoryName,
     /// Patterns of the environments that count.
     pub(crate) deployments: Vec<String>,
-    /// The workflows and tasks that deploy, at GitHub. Without any, each record is judged by what has started it.
+    /// Patterns of the workflows, jobs and tasks that deploy. The records of others are ignored, unless it is empty.
     pub(crate) deployed_by: Vec<String>,
+    /// The same for those that deploy the commit of their run, whatever has started them.
+    pub(crate) deploys_run_commit: Vec<String>,
     /// The environments that the comment on a pull request lists. Without any, there are no comments.
     pub(crate) comment: Vec<EnvironmentName>,
     /// The interval of the poller; `None` turns it off.

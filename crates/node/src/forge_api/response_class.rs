@@ -102,7 +102,9 @@ pub(super) struct Allowance {
 impl Allowance {
     pub(super) fn of(headers: &HeaderMap) -> Option<Self> {
         let remaining = rate_limit(headers, "remaining")?;
-        Some(Self { remaining, limit: rate_limit(headers, "limit").unwrap_or(remaining) })
+        // GitLab scales `RateLimit-Limit` to one minute. Only the other two headers are about the real window.
+        let of_window = rate_limit(headers, "observed").map(|used| used.saturating_add(remaining));
+        Some(Self { remaining, limit: of_window.or_else(|| rate_limit(headers, "limit")).unwrap_or(remaining) })
     }
 }
 
@@ -153,6 +155,13 @@ mod tests {
         let headers = headers.iter().copied().map(header).collect();
         let now = UnixNanos::new(1_000 * 1_000_000_000);
         ResponseClass::of(StatusCode::from_u16(status).unwrap(), &headers, body.as_bytes(), now)
+    }
+
+    #[test]
+    fn the_allowance_at_gitlab_is_that_of_its_real_window() {
+        let headers = [("ratelimit-limit", "84"), ("ratelimit-observed", "4600"), ("ratelimit-remaining", "400")];
+        let headers = headers.map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)));
+        assert_eq!(Allowance::of(&HeaderMap::from_iter(headers)), Some(Allowance { remaining: 400, limit: 5_000 }));
     }
 
     #[test]

@@ -38,6 +38,10 @@ const TURN_EVERY: u64 = 3;
 /// After failures for this many commits, the older commits would fail too.
 const FAILED_COMMITS_MAX: usize = 3;
 
+/// If GitHub lists no run of a push at all, its index may lag. A workflow then counts as not started only this long after another check
+/// has ended.
+const LISTING_LAG_MAX: Duration = Duration::from_mins(2);
+
 /// How many commits are searched for the latest run of a workflow with a path filter.
 const LATEST_RUN_WITHIN: usize = 1_000;
 
@@ -57,6 +61,16 @@ struct Asked {
     /// The latest poll that has asked for the commit.
     poll: u64,
     started: BTreeSet<Label>,
+}
+
+/// The latest run of a workflow before a commit.
+#[derive(PartialEq, Eq)]
+enum EarlierRun {
+    /// Also if the workflow has never run.
+    Passed,
+    Failed,
+    /// It has no result yet, or a commit in between was not asked for yet.
+    Unknown,
 }
 
 struct Candidate {
@@ -133,23 +147,41 @@ impl ChecksPoll {
             Forge::Gitea => gitea::statuses::list(listing, commit).await?,
         };
         // Only GitHub tells that a workflow was not started.
-        Ok(CommitChecks { finished, started: settings.checks_if_run.iter().cloned().collect(), denied: None })
+        Ok(CommitChecks {
+            finished,
+            started: settings.checks_if_run.iter().cloned().collect(),
+            has_runs: true,
+            denied: None,
+        })
     }
 
     async fn record(
         &mut self,
         recorder: &Recorder<'_>,
         candidate: &Candidate,
-        CommitChecks { mut finished, started, .. }: CommitChecks,
+        CommitChecks { mut finished, started, has_runs, .. }: CommitChecks,
         candidates: &[Candidate],
     ) -> Result<(), RecordError> {
         let settings = &self.queue.settings;
         finished.retain(|check| {
             check.commit == candidate.id && check.branch.as_ref().is_none_or(|branch| *branch == settings.branch)
         });
+        let now = recorder.ledger.now();
+        let is_list_complete = has_runs || finished.iter().any(|check| now.since(check.result.at) >= LISTING_LAG_MAX);
+        // A webhook may have brought the result of a run that the list still lacks.
+        let recorded = self.queue.read(|state| state.checks(&candidate.id)).await?.unwrap_or_default().results;
         let mut required = settings.checks.clone();
-        for workflow in settings.checks_if_run.iter().filter(|name| !finished.is_empty() && !started.contains(name)) {
-            if self.queue.read(|state| self.has_passed_before(state, candidate.position, workflow, candidates)).await? {
+        for workflow in &settings.checks_if_run {
+            let mut results = finished.iter().map(|check| &check.result).chain(&recorded);
+            let has_result = results.any(|result| result.check == *workflow);
+            if finished.is_empty() || has_result {
+                continue;
+            }
+            let earlier =
+                self.queue.read(|state| self.earlier_run(state, candidate.position, workflow, candidates)).await?;
+            if started.contains(workflow) || earlier == EarlierRun::Failed {
+                recorder.require_again(&self.queue, &candidate.id, workflow).await?;
+            } else if is_list_complete && earlier == EarlierRun::Passed {
                 required.retain(|name| name != workflow);
             }
         }
@@ -161,30 +193,29 @@ impl ChecksPoll {
         Ok(())
     }
 
-    /// Whether the previous run of a workflow passed; also true if it never ran. A commit that touches only `web/` does not fix an
-    /// earlier failure of `api.yml`.
-    fn has_passed_before(
+    /// A commit that touches only `web/` does not fix an earlier failure of `api.yml`.
+    fn earlier_run(
         &self,
         state: &LocalState<'_>,
         position: LinePosition,
         workflow: &Label,
         candidates: &[Candidate],
-    ) -> Result<bool, LedgerError> {
+    ) -> Result<EarlierRun, LedgerError> {
         for earlier in (0..position.number()).rev().take(LATEST_RUN_WITHIN).map(LinePosition::new) {
             let Some(commit) = state.commit(earlier)? else { break };
             let results = state.checks(&commit.id)?.unwrap_or_default().results;
             if let Some(result) = results.iter().find(|result| result.check == *workflow) {
-                return Ok(result.colour == Colour::Green);
+                return Ok(if result.colour == Colour::Green { EarlierRun::Passed } else { EarlierRun::Failed });
             }
             let may_still_run = match self.asked.get(&commit.id) {
                 Some(asked) => asked.started.contains(workflow),
                 None => candidates.iter().any(|candidate| candidate.id == commit.id),
             };
             if may_still_run {
-                return Ok(false);
+                return Ok(EarlierRun::Unknown);
             }
         }
-        Ok(true)
+        Ok(EarlierRun::Passed)
     }
 }
 

@@ -1,13 +1,9 @@
-//! Polls the deployments of a repository, and tells which of a forge's records are deployments.
-//!
-//! GitHub makes a record for every job that names an environment, also for a job that only needs its secrets. A record that may be either
-//! changes no environment. It becomes an objection, which answers show as a doubt.
+//! Polls the deployments of a repository.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use plimsoll_domain::history::{has_version, matches_pattern};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::RepositoryState;
 use tokio::time::Instant;
@@ -15,7 +11,8 @@ use tokio::time::Instant;
 use super::listing::Listing;
 use super::polling::{TopicError, since};
 use super::recorder::{RecordError, Recorder};
-use super::report::{Deployment, Maker, Outcome};
+use super::report::{Deployment, Outcome};
+use super::standing::{Standing, standing};
 use super::{github, gitlab};
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
@@ -23,30 +20,6 @@ use crate::repositories::followed::{Followed, WAIT_MAX};
 
 /// Every tenth poll also reads the own list of one environment.
 const TURN_EVERY: usize = 10;
-
-/// A run that these events start has the head of the default branch as its commit, or a commit that is not merged yet. It mostly tests or
-/// plans.
-const EVENTS_OF_OTHER_JOBS: [&str; 4] = ["schedule", "pull_request_target", "issue_comment", "merge_group"];
-
-/// The first word in the name of a branch that teams release from: `release/1.2`, `7-1-stable`, `REL_16_STABLE`.
-const RELEASE_WORDS: [&str; 8] = ["release", "releases", "rel", "stable", "maint", "maintenance", "develop", "lts"];
-
-/// What a forge's record is.
-pub(super) enum Standing {
-    Deployment,
-    /// It may be a deployment. The text says what it is.
-    Unclear(String),
-    /// `deployed_by` names other workflows and tasks.
-    Other,
-    /// Git has not been fetched since the record was made.
-    AwaitsGit,
-}
-
-impl Standing {
-    pub(super) fn off_the_branches(record: &Deployment) -> Self {
-        Self::Unclear(format!("a job may have deployed {} since, which is on no shown branch", record.commit.short()))
-    }
-}
 
 #[derive(Clone)]
 pub(super) struct DeploymentsPoll {
@@ -70,7 +43,7 @@ impl DeploymentsPoll {
     pub(super) async fn poll(&mut self, listing: &mut Listing, recorder: &Recorder<'_>) -> Result<(), TopicError> {
         let Self { followed, options, .. } = &*self;
         let forge = listing.client.account.forge;
-        if forge == Forge::Github && followed.status().state == RepositoryState::Reading {
+        if followed.status().state == RepositoryState::Reading {
             return Ok(());
         }
         let (began_at, mut lists_read) = self.first_poll.unwrap_or((recorder.ledger.now(), 0));
@@ -136,71 +109,5 @@ impl DeploymentsPoll {
 pub(super) async fn fetch_for(followed: &Followed, options: &ForgeOptions, records: &[Deployment], wait_max: Duration) {
     if records.iter().any(|record| matches!(standing(followed, options, record), Standing::AwaitsGit)) {
         followed.fetch_missing(Instant::now() + wait_max).await;
-    }
-}
-
-pub(super) fn standing(followed: &Followed, options: &ForgeOptions, record: &Deployment) -> Standing {
-    let Some(Maker { task, workflow }) = &record.maker else { return Standing::Deployment };
-    if !options.deployed_by.is_empty() {
-        let file = workflow.as_ref().and_then(|workflow| workflow.file.as_ref());
-        let is_named = options.deployed_by.iter().any(|name| name == task || Some(name) == file);
-        return if is_named { Standing::Deployment } else { Standing::Other };
-    }
-    let commit = record.commit.short();
-    if task != "deploy" {
-        return Standing::Unclear(format!("the task {task} may have deployed {commit} since"));
-    }
-    if let Some(workflow) = workflow.as_ref().filter(|workflow| EVENTS_OF_OTHER_JOBS.contains(&&*workflow.event)) {
-        return Standing::Unclear(format!("a job for the event {} may have deployed {commit} since", workflow.event));
-    }
-    let is_fetched = followed.is_fetched_after(record.at);
-    let history = followed.history();
-    let vertex = history.find(record.commit.as_str());
-    let is_for_pull_request = workflow.as_ref().is_some_and(|workflow| workflow.event == "pull_request");
-    let is_deployed = |branch: &str| {
-        let is_shown = followed.settings.branches.iter().any(|pattern| matches_pattern(pattern, branch));
-        history.default_branch() == Some(branch)
-            || branch.eq_ignore_ascii_case(&record.environment)
-            || (!is_for_pull_request && (is_shown || is_named_for_releases(branch)))
-    };
-    // Only first parents count: the head of a pull request was never deployable, also after its merge.
-    let is_deployable = vertex.is_some_and(|vertex| {
-        let mut deployed = history.branches().iter().filter(|(name, _)| is_deployed(name));
-        history.is_tagged(vertex) || deployed.any(|(_, head)| history.distance(vertex, *head).is_some())
-    });
-    // Without any history nothing speaks against the record, and answers say that git cannot be read.
-    let is_without_git = !followed.can_be_fetched() && history.branches().is_empty();
-    if is_deployable || is_without_git {
-        Standing::Deployment
-    } else if is_fetched || !followed.can_be_fetched() {
-        Standing::off_the_branches(record)
-    } else {
-        Standing::AwaitsGit
-    }
-}
-
-/// `release/1.2` and `v1.2.x` are, and `fix-search-results` and `bump-serde-1.0.2` are not.
-fn is_named_for_releases(branch: &str) -> bool {
-    let branch = branch.to_ascii_lowercase();
-    let mut words =
-        branch.split(|letter: char| !letter.is_alphabetic()).filter(|word| !matches!(*word, "" | "v" | "x"));
-    match words.next() {
-        Some(first) => RELEASE_WORDS.contains(&first),
-        None => has_version(&branch) || branch.ends_with('x'),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_named_for_releases;
-
-    #[test]
-    fn a_word_or_a_version_within_the_name_of_a_topic_makes_no_release_branch() {
-        for branch in ["release/1.2", "release-2", "7-1-stable", "REL_16_STABLE", "v1.2.x", "2.x", "3.14", "develop"] {
-            assert!(is_named_for_releases(branch), "{branch}");
-        }
-        for branch in ["fix-search-results", "developer-docs", "unstable-test", "bump-serde-1.0.2", "1234", "12-fix"] {
-            assert!(!is_named_for_releases(branch), "{branch}");
-        }
     }
 }

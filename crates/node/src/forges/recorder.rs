@@ -1,14 +1,13 @@
 //! Decides which reports of a forge count, and submits those that are new to the ledger.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join3};
 use plimsoll_cluster::consensus::{Consensus, SubmitError};
 use plimsoll_domain::id::TenantId;
-use plimsoll_domain::ledger::directives::{self, MergeDescription, News, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{self, MergeDescription, News, PullRequestState, PullRequestUrl};
 use plimsoll_domain::ledger::environments::{
-    self, EnvironmentUrl, Objection, Objections, Target, Timeline, Timing, TooFarAhead, counts_from,
+    self, EnvironmentName, EnvironmentUrl, Target, Timeline, Timing, TooFarAhead, counts_from,
 };
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::ledger::validation::{Action, CommitId, Label};
@@ -21,8 +20,9 @@ use thiserror::Error;
 use tokio::task::yield_now;
 use tracing::warn;
 
-use super::deployments::Standing;
+use super::objections::{Running, objections};
 use super::report::{Check, Deployment, Outcome, PullRequest};
+use super::standing::Standing;
 use crate::forge_api::forge::Forge;
 use crate::reports::backlog::{Backlog, KeepError, Sender};
 use crate::reports::fields::{check_none_ahead, web_link};
@@ -113,7 +113,8 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Records the merge commit of any pull request, and the state of one that the ledger knows. Returns what was new about the state.
+    /// Records the merge commit of any pull request, and the state of one that the ledger knows or that was closed without a merge. Returns
+    /// what was new about the state.
     pub(super) async fn pull_request(&self, reported: &PullRequest) -> Result<News, RecordError> {
         let PullRequest { url, state, updated_at, merge_commit, description, repository, .. } = reported;
         let report = directives::Report {
@@ -123,7 +124,12 @@ impl<'a> Recorder<'a> {
             repository: *repository,
         };
         let known = self.ledger.ledger().pull_request(self.tenant, url)?;
-        let news = known.as_ref().map_or(News::Nothing, |known| known.news(&report));
+        let news = match &known {
+            Some(known) => known.news(&report),
+            // Otherwise a commit with its number would pass for its merge.
+            None if *state == PullRequestState::Closed => News::State,
+            None => News::Nothing,
+        };
         let is_wanted = match news {
             News::State => true,
             // With the newer time, the ledger can tell that a late webhook is outdated.
@@ -181,6 +187,16 @@ impl<'a> Recorder<'a> {
         Ok(())
     }
 
+    /// Takes green back from a commit that had been excused from a workflow.
+    pub(super) async fn require_again(
+        &self,
+        queue: &QueueHandle,
+        commit: &CommitId,
+        check: &Label,
+    ) -> Result<(), RecordError> {
+        Ok(self.submit_news(queue.command(Action::Require { commit: commit.clone(), check: check.clone() })).await?)
+    }
+
     /// Records a deployment, or an objection to the deployment that runs.
     pub(super) async fn deployment(
         &self,
@@ -195,46 +211,47 @@ impl<'a> Recorder<'a> {
         let name = EnvironmentPrefix(Some(repository)).full_name(environment).ok_or(RecordError::Name)?;
         let subject = Subject::parse(format!("{repository}@{commit}")).map_err(|_| RecordError::Name)?;
         let timing = Timing::claimed(*id, *at, self.ledger.now())?;
-        let objection = |at, reason: &str| Some(Objection { at, commit: commit.clone(), reason: Label::new(reason) });
-        let running = self.ledger.ledger().environment(self.tenant, &name)?.map(|known| known.current.subject);
-        let none = Objections::none(name.clone());
-        let objections = match (standing, outcome) {
-            (Standing::Deployment, Outcome::Succeeded) => {
-                let url = url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok());
-                let (target, timing) = (Target::Commit(subject), Some(timing));
-                let timeline = Timeline::of(&self.ledger.ledger().tenant(self.tenant), &name)?;
-                let deploy = environments::Command::Deploy { name, target, url, expected: Expected::Unsaid, timing };
-                let now = self.ledger.now();
-                if let Err(ahead) = check_none_ahead(timeline.next_time(now), now)
-                    && is_news(self.ledger, &self.command(self.ledger.draw_command_id(), deploy.clone().into()))
-                {
-                    return Err(RecordError::BehindStampAhead(ahead));
-                }
-                return Ok(self.submit_news(deploy.into()).await?);
-            }
-            // After any other failure, the earlier deployment runs on.
-            (Standing::Deployment, _) if running != Some(subject) => return Ok(()),
-            // It may have failed within the second of its success.
-            (Standing::Deployment, Outcome::Failed) => {
-                let at = timing.at.after(Duration::from_millis(1));
-                Objections { withdrawn: objection(at, "a deployment of this commit has failed since"), ..none }
-            }
-            (Standing::Deployment, Outcome::Inactive) => Objections {
-                withdrawn: objection(timing.at, "its deployment is inactive, and has no successor"),
-                ..none
-            },
-            (Standing::Unclear(reason), Outcome::Succeeded) => {
-                Objections { unclear: objection(timing.at, &reason), ..none }
-            }
-            (Standing::Unclear(_) | Standing::Other | Standing::AwaitsGit, _) => return Ok(()),
+        if matches!(standing, Standing::Deployment) && *outcome == Outcome::Succeeded {
+            let url = url.as_deref().and_then(|url| EnvironmentUrl::parse(web_link("url", url).ok()?).ok());
+            return self.deploy(name, subject, url, timing).await;
+        }
+        let running = match self.ledger.ledger().environment(self.tenant, &name)?.map(|known| known.current) {
+            Some(current) if current.report == Some(*id) => Running::ThisRecord,
+            Some(current) if current.subject == subject => Running::SameCommit,
+            Some(_) | None => Running::OtherCommit,
         };
-        let unclear = objections.unclear.as_ref().map(|unclear| unclear.reason.clone());
+        let Some(objections) = objections(&name, record, timing.at, standing, running) else { return Ok(()) };
+        let reason = objections.unclear.as_ref().map(|unclear| unclear.reason.clone());
         let submitted_before = self.submitted();
         self.submit_news(environments::Command::Object(Box::new(objections)).into()).await?;
-        if let Some(reason) = unclear.filter(|_| self.submitted() > submitted_before) {
-            warn!(%repository, environment, %reason, "a record is not taken for a deployment: if it is one, set deployed_by");
+        if let Some(reason) = reason
+            && self.submitted() > submitted_before
+        {
+            warn!(
+                %repository, environment, %reason,
+                "a record is not taken for a deployment: set deployed_by or deploys_run_commit, or run `plimsoll deployed` in the job"
+            );
         }
         Ok(())
+    }
+
+    async fn deploy(
+        &self,
+        name: EnvironmentName,
+        subject: Subject,
+        url: Option<EnvironmentUrl>,
+        timing: Timing,
+    ) -> Result<(), RecordError> {
+        let (target, timing) = (Target::Commit(subject), Some(timing));
+        let deploy =
+            environments::Command::Deploy { name: name.clone(), target, url, expected: Expected::Unsaid, timing };
+        if !is_news(self.ledger, &self.command(self.ledger.draw_command_id(), deploy.clone().into())) {
+            return Ok(());
+        }
+        let timeline = Timeline::of(&self.ledger.ledger().tenant(self.tenant), &name)?;
+        let now = self.ledger.now();
+        check_none_ahead(timeline.next_time(now), now).map_err(RecordError::BehindStampAhead)?;
+        Ok(self.submit_news(deploy.into()).await?)
     }
 
     /// While a member runs an older version, the command is dropped. The first poll after the upgrade finds it again.

@@ -50,6 +50,8 @@ pub(crate) struct CommitChecks {
     pub(super) finished: Vec<Check>,
     /// The workflows that were triggered for the commit, with any outcome.
     pub(super) started: BTreeSet<Label>,
+    /// Whether the forge lists any run of the push. GitHub's list comes from an index, which can lag.
+    pub(super) has_runs: bool,
     /// A list that the token may not read. That matters only if a required check is in no other list.
     pub(super) denied: Option<PollError>,
 }
@@ -65,8 +67,11 @@ pub(crate) struct Deployment {
     pub(super) commit: CommitId,
     /// The URL of the environment.
     pub(super) url: Option<String>,
-    /// What has made the record; `None` at GitLab, where only a job that deploys makes a record.
-    pub(super) maker: Option<Maker>,
+    /// `deploy`, unless a program has chosen another task at GitHub, such as `deploy:migrations`.
+    pub(super) task: String,
+    /// The branch or tag that the record names.
+    pub(super) reference: Option<String>,
+    pub(super) maker: Maker,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,19 +82,25 @@ pub(super) enum Outcome {
     Inactive,
 }
 
+/// The task of every record that a job makes.
+pub(super) const USUAL_TASK: &str = "deploy";
+
+/// What has made the record of a deployment.
 #[derive(Clone)]
-pub(super) struct Maker {
-    /// `deploy`, unless a program has chosen another task, such as `deploy:migrations`.
-    pub(super) task: String,
-    /// The workflow of GitHub Actions, if that is known.
-    pub(super) workflow: Option<Workflow>,
+pub(crate) enum Maker {
+    /// A program has called the forge's API, and has named the commit itself.
+    Program,
+    /// A job has named the environment. The record has the commit of the job's run, whatever the job has checked out.
+    Job(Job),
+    /// The same, but the forge does not say what has started the job.
+    UnknownJob,
 }
 
 #[derive(Clone)]
-pub(super) struct Workflow {
-    /// Such as `deploy.yml`.
-    pub(super) file: Option<String>,
-    /// What has started its run, such as `push` or `schedule`.
+pub(crate) struct Job {
+    /// The file of its workflow at GitHub, such as `deploy.yml`. At GitLab, the name of the job.
+    pub(super) name: Option<String>,
+    /// What has started its run, in the forge's words: `push`, `schedule`, `merge_request_event`.
     pub(super) event: String,
 }
 

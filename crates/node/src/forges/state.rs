@@ -25,6 +25,8 @@ pub(crate) struct Forges {
     pub(crate) repositories: Repositories,
     pub(crate) reports: Arc<Reports>,
     pub(crate) metrics: Arc<GithubMetrics>,
+    /// `None` if the node calls no other server, as in a drill.
+    pub(crate) dialer: Option<Dialer>,
 }
 
 impl Forges {

@@ -82,6 +82,7 @@ impl Team {
             path: RepositoryName::new("acme/web"),
             deployments: environments.clone(),
             deployed_by: Vec::new(),
+            deploys_run_commit: Vec::new(),
             comment: Vec::new(),
             poll: Some(Duration::from_secs(30)),
         };

@@ -18,9 +18,12 @@ use plimsoll_wire::problem::Kind;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout};
 
-use super::deployments::{Standing, fetch_for, standing};
+use super::deployments::fetch_for;
+use super::gitlab;
+use super::listing::Listing;
 use super::recorder::{RecordError, Recorder, Relevance, relevance};
-use super::report::{Check, Deployment, Report};
+use super::report::{Check, Deployment, Maker, Report};
+use super::standing::{Standing, standing};
 use crate::forge_api::forge::Forge;
 use crate::forge_api::options::ForgeOptions;
 use crate::forges::state::Forges;
@@ -44,8 +47,11 @@ const PUSH_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a status or a deployment waits for git. It may then wait two seconds for the ledger.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The same for a deployment that no poll will find. Only those of GitHub need git, and GitHub gives a delivery ten seconds.
+/// The same for a deployment that no poll will find. GitHub and GitLab give a delivery ten seconds.
 const LAST_CHANCE_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// How long a deployment at GitLab waits for the API to name its job.
+const JOB_WAIT_MAX: Duration = Duration::from_secs(2);
 
 parameters! {
     pub(super) struct TenantPath in Path {
@@ -152,7 +158,7 @@ impl<'a> Webhook<'a> {
                     try_join_all(followed.queues.iter().map(|queue| self.record_check(queue, &check))).await?;
                 }
             }
-            (Report::Deployment(record), Some(followed)) => self.record_deployment(followed, &record).await?,
+            (Report::Deployment(record), Some(followed)) => self.record_deployment(followed, record).await?,
         }
         Ok(())
     }
@@ -184,15 +190,33 @@ impl<'a> Webhook<'a> {
         Ok(self.recorder()?.check(queue, check, &queue.settings.checks).await?)
     }
 
-    async fn record_deployment(&self, followed: &Followed, record: &Deployment) -> Result<(), ApiError> {
-        let Some(options) = &followed.settings.forge else { return Ok(()) };
-        let standing = if is_polled(followed) {
-            fetch_for(followed, options, slice::from_ref(record), STATUS_WAIT_MAX).await;
-            standing(followed, options, record)
-        } else {
-            final_standing(followed, options, record).await
+    async fn record_deployment(&self, followed: &Followed, mut record: Deployment) -> Result<(), ApiError> {
+        let Some(options) = followed.settings.forge.as_ref().filter(|options| options.counts(&record.environment))
+        else {
+            return Ok(());
         };
-        Ok(self.recorder()?.deployment(followed, record, standing).await?)
+        let lacks_job = self.forge == Forge::Gitlab && matches!(record.maker, Maker::UnknownJob);
+        if lacks_job && let Some(maker) = self.ask_gitlab_for_job(options, &record).await {
+            record.maker = maker;
+        }
+        let standing = if is_polled(followed) {
+            fetch_for(followed, options, slice::from_ref(&record), STATUS_WAIT_MAX).await;
+            standing(followed, options, &record)
+        } else {
+            final_standing(followed, options, &record).await
+        };
+        if lacks_job && matches!(standing, Standing::OfUnknownJob) {
+            // So the doubt ends when a poll finds that the record is a deployment.
+            record.at = record.at.before(gitlab::deployments::DELIVERED_AFTER_MAX);
+        }
+        Ok(self.recorder()?.deployment(followed, &record, standing).await?)
+    }
+
+    /// `None` if GitLab does not answer in time.
+    async fn ask_gitlab_for_job(&self, options: &ForgeOptions, record: &Deployment) -> Option<Maker> {
+        let client = self.forges.client(self.tenant, &options.account, self.forges.dialer.as_ref()?);
+        let mut listing = Listing::new(&client, options.path.as_str());
+        timeout(JOB_WAIT_MAX, gitlab::deployments::maker_of(&mut listing, record.id.number)).await.ok()?.ok()
     }
 
     /// A repository that is connected to one forge ignores its namesake at another.
@@ -201,7 +225,7 @@ impl<'a> Webhook<'a> {
             Some(options) => options.account.forge == self.forge && options.path == *path,
             None => {
                 let mut of_queues = followed.queues.iter().filter_map(|queue| queue.settings.repository.as_deref());
-                followed.name.as_ref() == Some(path) || of_queues.any(|name| name.eq_ignore_ascii_case(path.as_str()))
+                followed.name.as_ref() == Some(path) || of_queues.any(|name| RepositoryName::new(name) == *path)
             }
         })
     }
@@ -219,7 +243,7 @@ async fn final_standing(followed: &Followed, options: &ForgeOptions, record: &De
         followed.fetch_now(Instant::now() + LAST_CHANCE_WAIT_MAX).await;
     }
     match standing(followed, options, record) {
-        Standing::AwaitsGit => Standing::off_the_branches(record),
+        Standing::AwaitsGit => Standing::OffTheBranches,
         standing => standing,
     }
 }

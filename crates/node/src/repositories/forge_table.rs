@@ -32,10 +32,12 @@ pub(crate) fn of_repository(
     let api = fields.text("forge_api", ApiAddress::parse)?;
     let token_file = fields.text("forge_token_file", path)?;
     let deployments = fields.value("deployments", patterns)?.unwrap_or_default();
-    let deployed_by = fields.value("deployed_by", workflows_and_tasks)?.unwrap_or_default();
-    if !deployed_by.is_empty() && deployments.is_empty() {
-        return Err("deployed_by: needs `deployments`".to_owned());
-    }
+    let deployers = |key: &str| match fields.value(key, jobs_and_tasks)? {
+        Some(_) if deployments.is_empty() => Err(format!("{key}: needs `deployments`")),
+        names => Ok(names.unwrap_or_default()),
+    };
+    let deployed_by = deployers("deployed_by")?;
+    let deploys_run_commit = deployers("deploys_run_commit")?;
     let comment = fields.value("comment", names)?.unwrap_or_default();
     if forge.is_none() && api.is_none() && token_file.is_none() && deployments.is_empty() && comment.is_empty() {
         return Ok(None);
@@ -46,9 +48,6 @@ pub(crate) fn of_repository(
     if forge == Forge::Gitea && !deployments.is_empty() {
         return Err("deployments: Gitea has none, so report them with `plimsoll deployed`".to_owned());
     }
-    if forge != Forge::Github && !deployed_by.is_empty() {
-        return Err("deployed_by: is only for GitHub".to_owned());
-    }
     let api = api.or_else(|| ApiAddress::parse(&forge.api_at(&origin?)).ok());
     let api = api.ok_or("forge_api: must be set, unless git is a URL of HTTPS or ssh")?;
     let path = path_at(&api, settings.name.as_deref(), &git.location);
@@ -58,7 +57,7 @@ pub(crate) fn of_repository(
         return Err("forge_token_file: must be set, as `comment` writes to the forge".to_owned());
     }
     let account = Account { forge, api, token: token_file.map_or(Token::Anonymous, Token::File) };
-    Ok(Some(ForgeOptions { account, path, deployments, deployed_by, comment, poll: settings.poll }))
+    Ok(Some(ForgeOptions { account, path, deployments, deployed_by, deploys_run_commit, comment, poll: settings.poll }))
 }
 
 /// The connection that a queue with `checks` implies at a public service.
@@ -73,6 +72,7 @@ pub(crate) fn of_queue(queue: &QueueSettings, git: &GitOptions) -> Option<ForgeO
         path,
         deployments: Vec::new(),
         deployed_by: Vec::new(),
+        deploys_run_commit: Vec::new(),
         comment: Vec::new(),
         poll: queue.poll,
     })
@@ -86,11 +86,11 @@ fn patterns(list: &Value) -> Result<Vec<String>, String> {
     })
 }
 
-fn workflows_and_tasks(list: &Value) -> Result<Vec<String>, String> {
+fn jobs_and_tasks(list: &Value) -> Result<Vec<String>, String> {
     texts(list, 1..=PATTERNS_MAX, |text| Some(text.trim().to_owned()).filter(|name| !name.is_empty())).ok_or_else(
         || {
             format!(
-                r#"must be a list of 1 to {PATTERNS_MAX} files of workflows or names of tasks, such as ["deploy.yml"]"#
+                r#"must be a list of 1 to {PATTERNS_MAX} files of workflows, or names of jobs or tasks, such as ["deploy.yml"]"#
             )
         },
     )
@@ -197,7 +197,8 @@ mod tests {
             ("git = 'https://a.example/a/b', forge = 'gitea', deployments = ['a']", "deployments"),
             ("git = 'https://github.com/a/b', deployments = 'a'", "deployments"),
             ("git = 'https://github.com/a/b', deployed_by = ['a']", "deployed_by"),
-            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deployed_by = ['a']", "deployed_by"),
+            ("git = 'https://gitlab.com/a/b', deploys_run_commit = ['a']", "deploys_run_commit"),
+            ("git = 'https://gitlab.com/a/b', deployments = ['a'], deploys_run_commit = true", "deploys_run_commit"),
             ("git = 'https://github.com/a/b', comment = ['eu-*']", "comment"),
             ("git = 'https://github.com/a/b', comment = ['a']", "forge_token_file"),
         ] {

@@ -30,6 +30,7 @@ const KEYS: &[&str] = &[
     "forge_token_file",
     "deployments",
     "deployed_by",
+    "deploys_run_commit",
     "comment",
 ];
 

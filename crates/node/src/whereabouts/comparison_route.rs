@@ -6,13 +6,15 @@ use axum::extract::State;
 use axum::response::Response;
 use futures_util::future::join_all;
 use http::request::Parts;
-use plimsoll_domain::history::Direction;
+use plimsoll_domain::history::{Direction, History, Vertex};
+use plimsoll_domain::ledger::environments::Objections;
 use plimsoll_wire::http::v1::{self, RepositoryState, SideKind};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
 use super::answer_builder::stale;
 use super::comparison::Comparer;
+use super::comparisons_in_progress::Differences;
 use super::explanation::objection;
 use super::routes::begin;
 use super::sides::{Side, Sides, split_kind};
@@ -65,26 +67,35 @@ pub(super) async fn get_comparison(
     let Query((asked, paging)) = Query::<(Compared, Paging)>::of(&head.uri)?;
     let search = Search { environments: state.environments.of(&reading.ledger, &reading.tenant)?, asked: &asked };
     let candidates = state.selected(&reading.tenant, asked.repository.as_deref())?;
-    let (comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
-    // An environment may have moved on since the first page.
-    let position = |text: &str| {
-        let mut parts = text.split(' ');
-        for side in &mut sides {
-            side.commit = comparer.history.find(parts.next()?)?;
+    let resumed = paging.after(List::Comparison, Resumption::parse)?;
+    let (mut comparer, mut sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
+    if let Some(resumed) = &resumed {
+        if resumed.sides_in(&comparer.history).is_none() {
+            // The first page may be from a member that has fetched later.
+            comparer.repository.fetch_missing(Instant::now() + WAIT_MAX).await;
+            (comparer, sides) = search.run(candidates).await.map_err(|error| reading.aged(error))?;
         }
-        parts.next()?.parse::<usize>().ok()
-    };
-    let start = paging.after(List::Comparison, position)?.unwrap_or_default();
+        // An environment may have moved on since the first page.
+        [sides[0].commit, sides[1].commit] = resumed.sides_in(&comparer.history).ok_or_else(list_has_changed)?;
+    }
+    let start = resumed.as_ref().map_or(0, |resumed| resumed.start);
     let (ledger, history) = (reading.ledger.ledger(), &comparer.history);
     let commits = [sides[0].commit, sides[1].commit];
-    let differences = match (start > 0).then(|| state.comparisons.take(history, commits)).flatten() {
+    let kept = if start > 0 { state.comparisons.take(history, commits) } else { None };
+    let differences = match kept {
         Some(kept) => kept,
-        None => (comparer.between(ledger, commits[0], commits[1]).await?)
-            .map_err(|limit| ApiError::new(Kind::InvalidField, limit.to_string()).in_field("to"))?,
+        None => {
+            let found = comparer.between(ledger, commits[0], commits[1]).await?;
+            let found = found.map_err(|limit| ApiError::new(Kind::InvalidField, limit.to_string()).in_field("to"))?;
+            Differences::new(history, found)
+        }
     };
+    if resumed.and_then(|resumed| resumed.digest).is_some_and(|digest| digest != differences.digest) {
+        return Err(list_has_changed());
+    }
     let objected = Sides { comparer: &comparer, environments: &search.environments }.objections_to(&sides)?;
     let mut items = Vec::new();
-    for difference in differences.iter().skip(start).take(paging.limit()) {
+    for difference in differences.all.iter().skip(start).take(paging.limit()) {
         let mut item = comparer.describe(ledger, *difference).await?;
         if item.doubt.is_none() && !objected.is_empty() {
             let containment = difference.change.follow(history);
@@ -92,16 +103,18 @@ pub(super) async fn get_comparison(
         }
         items.push(item);
     }
-    let [from, to] = sides.each_ref().map(|side| side.to_json(&comparer));
+    let [from, to] =
+        sides.each_ref().map(|side| v1::ComparisonSide { doubt: doubt_of(side, &objected), ..side.to_json(&comparer) });
     let end = start + items.len();
-    let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count();
-    let count = differences.len();
+    let arrives = differences.all.iter().filter(|one| one.direction == Direction::Arrives).count();
+    let count = differences.all.len();
+    let next = format!("{} {} {end} {}", from.commit, to.commit, differences.digest);
     if end < count {
         state.comparisons.keep(history, commits, differences);
     }
     Ok(reading.answer(&v1::Comparison {
         repository: comparer.repository.name.as_ref().map(ToString::to_string),
-        next: (end < count).then(|| page::encode(List::Comparison, &format!("{} {} {end}", from.commit, to.commit))),
+        next: (end < count).then(|| page::encode(List::Comparison, &next)),
         from,
         to,
         arrives: arrives as u64,
@@ -109,6 +122,38 @@ pub(super) async fn get_comparison(
         items,
         stale_history: stale(&comparer.repository),
     }))
+}
+
+/// Why a side may be any other commit. No item can tell that, as the changes of that commit are unknown.
+fn doubt_of(side: &Side, objected: &[(&Side, Objections)]) -> Option<String> {
+    let (_, objections) = objected.iter().find(|(own, _)| own.kind == side.kind && own.name == side.name)?;
+    objections.withdrawn.as_ref().filter(|one| one.is_to_any_commit()).map(|one| one.reason.to_string())
+}
+
+/// Where a later page goes on.
+struct Resumption {
+    /// The commits of the sides at the first page.
+    commits: [String; 2],
+    start: usize,
+    /// Pages of 0.1.5 lack it.
+    digest: Option<String>,
+}
+
+impl Resumption {
+    fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.split(' ').map(str::to_owned);
+        Some(Self { commits: [parts.next()?, parts.next()?], start: parts.next()?.parse().ok()?, digest: parts.next() })
+    }
+
+    fn sides_in(&self, history: &History) -> Option<[Vertex; 2]> {
+        Some([history.find(&self.commits[0])?, history.find(&self.commits[1])?])
+    }
+}
+
+fn list_has_changed() -> ApiError {
+    let detail =
+        "this node knows other commits or merges than the node of the first page did: begin with the first page";
+    ApiError::new(Kind::PositionGone, detail)
 }
 
 /// Looks for the one repository that has both sides.

@@ -43,6 +43,8 @@ pub(crate) fn doubt(history: &History, status: ChangeStatus) -> Option<String> {
         Doubt::MayBeMissingFrom(by) => format!("{} may lack it: git no longer has its branch", name(history, by)),
         Doubt::SharesNumber(other) => format!("{} has the same number", history.id(other).short()),
         Doubt::NumberOfFormerProject => "its number is from before the repository began again at #1".to_owned(),
+        Doubt::ClosedWithoutMerge => "its forge says that it was closed without a merge".to_owned(),
+        Doubt::MergeNotReported => "its forge has reported no merge".to_owned(),
     })
 }
 
@@ -55,7 +57,7 @@ pub(crate) fn objection(
 ) -> Option<String> {
     let has_it = |commit| containment.at(commit).presence == Presence::Present;
     let differs = |one: &&Objection| history.find(one.commit.as_str()).is_some_and(has_it) != has_it(running);
-    let withdrawn = withdrawn.as_ref().filter(|_| has_it(running));
+    let withdrawn = withdrawn.as_ref().filter(|one| one.is_to_any_commit() || has_it(running));
     withdrawn.or(unclear.as_ref().filter(differs)).map(|one| one.reason.to_string())
 }
 

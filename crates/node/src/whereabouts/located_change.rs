@@ -40,7 +40,7 @@ impl<'a> LocatedChange<'a> {
         let mut locations = Vec::new();
         for repository in &repositories {
             let View { history, heads } = lookup.view(repository).await?;
-            let found = follow(lookup, &history, change, own.is_some())?;
+            let found = follow(lookup, &history, change, own.map(Arc::as_ref))?;
             locations.extend(found.map(|(containment, remark)| Self {
                 repository,
                 history,
@@ -109,18 +109,18 @@ fn follow(
     lookup: &Lookup<'_>,
     history: &History,
     change: &AskedChange,
-    is_own: bool,
+    own: Option<&Followed>,
 ) -> Result<Option<Found>, LedgerError> {
     let by_commit = |digits: &str| Some((history.follow_commit(history.find(digits)?), None));
     if let Some(asked) = &change.asked_commit {
         return Ok(by_commit(asked.digits()));
     }
     let reported = change.reported_merge();
-    let Some(number) = change.pull_request.as_ref().and_then(number_of).filter(|_| is_own) else {
+    let Some((number, own)) = change.pull_request.as_ref().and_then(number_of).zip(own) else {
         return Ok(reported.and_then(|reported| by_commit(reported.commit.as_str())));
     };
     if reported.is_none() {
-        return Ok(by_message(history, change, number));
+        return Ok(by_message(history, change, number, own));
     }
     let merge = history.merge_with_report(number, reported.as_ref());
     let carriers = change.description.as_ref().map_or(Ok(Vec::new()), |own| carriers(lookup, history, own, merge))?;
@@ -135,11 +135,16 @@ fn follow(
     Ok(Some((history.follow_pull_request(number, *first, others).with_doubt(doubt), remark)))
 }
 
-fn by_message(history: &History, change: &AskedChange, number: Number) -> Option<Found> {
+fn by_message(history: &History, change: &AskedChange, number: Number, repository: &Followed) -> Option<Found> {
     // A commit from before the forge last saw the pull request open belongs to another pull request with that number, as in a fork.
     let open_at =
         change.record.as_ref().filter(|record| record.state == PullRequestState::Open).and_then(|open| open.updated_at);
-    let containment = history.follow_number(number)?;
+    let mut containment = history.follow_number(number)?;
+    if change.record.as_ref().is_some_and(|record| record.state == PullRequestState::Closed) {
+        containment = containment.with_doubt(Some(Doubt::ClosedWithoutMerge));
+    } else if history.is_only_closed(number) && repository.settings.forge.is_some() {
+        containment = containment.with_doubt(Some(Doubt::MergeNotReported));
+    }
     let remark = history.is_only_closed(number).then(|| format!("by \"Closes {number}\", which may name an issue"));
     open_at.is_none_or(|at| history.committed_at(containment.origin) >= at).then_some((containment, remark))
 }

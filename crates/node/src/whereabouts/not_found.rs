@@ -1,13 +1,11 @@
 //! Says why a text matches nothing.
 
-use plimsoll_domain::ledger::directives::PullRequestUrl;
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestName, RepositoryName, TagRef, pasted_url};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_wire::http::v1::RepositoryState;
 use plimsoll_wire::problem::Kind;
 
 use super::lookup::Lookup;
-use super::search::{bare_number, numbered};
 use crate::http::error::ApiError;
 use crate::repositories::followed::Followed;
 
@@ -22,9 +20,8 @@ pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError,
         let detail = format!("this node is still reading the history of {}", name(reading));
         return Ok(ApiError::not_ready(detail));
     }
-    let url = PullRequestUrl::parse_typed(text).ok();
-    let pull_request = url.as_ref().and_then(PullRequestName::of).or_else(|| numbered(text));
-    let pull_request = pull_request.or_else(|| numbered(&format!("#{}", bare_number(text)?)));
+    let url = pasted_url(text);
+    let pull_request = PullRequestName::typed(text);
     let of_commit = CommitRef::parse(text).map(|commit| commit.repository);
     let repository = (pull_request.as_ref().map(|name| name.repository.clone()))
         .or_else(|| of_commit.clone().unwrap_or_else(|| TagRef::parse(text).map(|tag| tag.repository)))

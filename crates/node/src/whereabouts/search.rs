@@ -6,9 +6,9 @@ use std::slice;
 use plimsoll_domain::history::has_version;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::ledger::Digest;
-use plimsoll_domain::ledger::directives::{Directive, DirectiveId, PullRequestUrl};
+use plimsoll_domain::ledger::directives::{Directive, DirectiveId};
 use plimsoll_domain::ledger::packages::{Facet, Package, PackageName};
-use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, TagRef};
+use plimsoll_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, TagRef, pasted_url};
 use plimsoll_store::ledger::LedgerError;
 use plimsoll_store::projection::Whole;
 use plimsoll_wire::http::v1::{MatchKind, WhereMatch};
@@ -57,22 +57,12 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, A
     if matches.is_empty() {
         matches.add_refs(lookup, text).await?;
     }
-    if let Some(number) = bare_number(text).filter(|_| matches.is_empty()) {
-        matches.add_merges_of(lookup, number, false).await?;
+    if matches.is_empty()
+        && let Some(name) = PullRequestName::bare(text)
+    {
+        matches.add_merges_of(lookup, name.number, false).await?;
     }
     Ok(matches)
-}
-
-/// Reads `#7`, with the empty name, or a number after any spelling of a repository.
-pub(super) fn numbered(text: &str) -> Option<PullRequestName> {
-    let (repository, digits) = text.rsplit_once(['#', '!'])?;
-    let number = digits.parse().ok().filter(|_| !digits.starts_with('+'))?;
-    Some(PullRequestName { repository: RepositoryName::new(repository), number })
-}
-
-/// Reads `5273`, which a shell does not take for a comment. Seven digits are a commit.
-pub(super) fn bare_number(text: &str) -> Option<u64> {
-    text.parse().ok().filter(|_| text.len() < 7 && !text.starts_with('+'))
 }
 
 impl Matches {
@@ -81,14 +71,9 @@ impl Matches {
     }
 
     async fn add_pull_requests(&mut self, lookup: &Lookup<'_>, text: &str) -> Result<(), LedgerError> {
-        // Browsers hide the scheme.
-        let with_scheme =
-            || PullRequestUrl::parse_typed(&format!("https://{text}")).ok().filter(|url| url.forge().contains('.'));
-        let url = PullRequestUrl::parse_typed(text)
-            .ok()
-            .or_else(|| with_scheme().filter(|url| PullRequestName::of(url).is_some()));
+        let url = pasted_url(text);
         let is_merge_request = text.contains('!');
-        let followed = numbered(text).and_then(|PullRequestName { repository, number }| {
+        let followed = PullRequestName::numbered(text).and_then(|PullRequestName { repository, number }| {
             let repository = lookup.named(&repository)?.name.clone().unwrap_or(repository);
             Some(PullRequestName { repository, number })
         });
@@ -96,7 +81,8 @@ impl Matches {
             (Some(url), _) => (PullRequestId::at(url.clone()), Vec::from_iter(lookup.knows(&url)?.then_some(url))),
             (_, Some(name)) => (PullRequestId::named(name.clone(), is_merge_request), lookup.urls_of(&name)?),
             _ => {
-                let Some(name) = numbered(text).filter(|name| name.repository.as_str().is_empty()) else {
+                let Some(name) = PullRequestName::numbered(text).filter(|name| name.repository.as_str().is_empty())
+                else {
                     return Ok(());
                 };
                 return self.add_merges_of(lookup, name.number, is_merge_request).await;

@@ -186,6 +186,7 @@ impl Side {
             name: self.name.clone(),
             commit: history.id(self.commit).to_string(),
             tag: history.release_name(self.commit).map(str::to_owned),
+            doubt: None,
         }
     }
 }

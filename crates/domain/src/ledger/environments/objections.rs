@@ -12,7 +12,7 @@ use crate::whereabouts::CommitRef;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Objections {
     pub name: EnvironmentName,
-    /// A deployment has failed, or become inactive, after its success.
+    /// A deployment has failed, or become inactive, after its success. Or a job may have replaced it with any commit.
     pub withdrawn: Option<Objection>,
     /// A record that may or may not be a deployment, such as a job that only needs the secrets of the environment.
     pub unclear: Option<Objection>,
@@ -26,6 +26,20 @@ pub struct Objection {
     pub commit: CommitId,
     /// What has happened, for people.
     pub reason: Label,
+}
+
+/// Git's id for no commit. The stored format of an objection needs an id.
+const NULL_COMMIT: &str = "0000000000000000000000000000000000000000";
+
+impl Objection {
+    /// An objection to whichever commit runs.
+    pub fn to_any_commit(at: UnixNanos, reason: Label) -> Self {
+        Self { at, commit: CommitId::parse(NULL_COMMIT).expect("it has 40 hex digits"), reason }
+    }
+
+    pub fn is_to_any_commit(&self) -> bool {
+        self.commit.as_str() == NULL_COMMIT
+    }
 }
 
 impl Objections {
@@ -46,7 +60,7 @@ impl Objections {
         };
         let running = CommitRef::at_end_of(newest.subject.as_str());
         let is_of_running = |one: &Objection| running.as_ref().is_some_and(|own| own.digits() == one.commit.as_str());
-        self.withdrawn.take_if(|one| one.at <= newest.deployed_at || !is_of_running(one));
+        self.withdrawn.take_if(|one| one.at <= newest.deployed_at || !(one.is_to_any_commit() || is_of_running(one)));
         self.unclear.take_if(|one| one.at <= newest.deployed_at || is_of_running(one));
         self
     }

@@ -50,8 +50,11 @@ impl Checks {
     #[must_use]
     pub(super) fn with(mut self, result: CheckResult, required: Vec<Label>) -> Self {
         // A check that is added to the configuration never runs for the commits that are green already.
-        if self.decisive().is_none_or(|decisive| decisive.colour != Colour::Green) {
+        if !self.is_green() {
             self.required = required;
+        } else if required.contains(&result.check) {
+            // This check has run after all.
+            self = self.requiring(result.check.clone());
         }
         match self.results.binary_search_by(|known| known.check.cmp(&result.check)) {
             Ok(index) if self.results[index].order() < result.order() => self.results[index] = result,
@@ -60,6 +63,19 @@ impl Checks {
         }
         self.results.retain(|result| result.is_whole_verdict() || self.required.contains(&result.check));
         self
+    }
+
+    /// Requires a check, also of a commit that is green without it.
+    #[must_use]
+    pub(super) fn requiring(mut self, check: Label) -> Self {
+        if !self.required.contains(&check) && self.required.len() < CHECKS_MAX {
+            self.required.push(check);
+        }
+        self
+    }
+
+    pub fn is_green(&self) -> bool {
+        self.decisive().is_some_and(|decisive| decisive.colour == Colour::Green)
     }
 
     /// The result whose colour is the verdict: a red check, or the last one once all are green. A job's verdict overrides the checks,
@@ -77,7 +93,7 @@ impl Checks {
         self.required.iter().filter(|check| self.results.iter().all(|result| result.check != **check))
     }
 
-    /// Whether a commit has lost its verdict: its red check has passed after all, and another one has not finished.
+    /// Whether a commit has lost its verdict: its red check has passed after all and another has not finished, or a check is required again.
     pub(super) fn withdraw_verdict_of(&self, before: &Self) -> bool {
         before.decisive().is_some() && self.decisive().is_none()
     }

@@ -1,7 +1,7 @@
 //! The commands of a queue.
 
 use super::attempt::{AttemptEnd, Run};
-use super::checks::CheckResult;
+use super::checks::{CHECKS_MAX, CheckResult};
 use super::commit::{Colour, Commit};
 use super::names::{CommitId, Label, LinePosition, Mark, ProjectName, QueueName, RequestNumber};
 use super::projects::{NewResults, ProjectTurns};
@@ -69,6 +69,8 @@ pub enum Action {
         /// `checks` of the configuration.
         required: Vec<Label>,
     },
+    /// Requires a check of a commit that has become green without it. The commit has no verdict until the check has a result.
+    Require { commit: CommitId, check: Label },
     /// Gives numbers to those of the projects that have none.
     AddProjects(Vec<ProjectName>),
     /// Records what a build has reported about projects. It counts while that build gives its commit a red verdict.
@@ -122,6 +124,7 @@ impl Command {
         let further_bytes = match &self.action {
             Action::UpdateLine { update, .. } => update.commits.iter().map(Commit::event_bytes).sum(),
             Action::Report { required, .. } => required.len() * 2 * Label::BYTES_MAX,
+            Action::Require { .. } => CHECKS_MAX * 2 * Label::BYTES_MAX,
             Action::AddProjects(names) => names.iter().map(|name| name.as_str().len() + 2).sum(),
             Action::RecordResults(results) => results.degrees.len() * DEGREE_BYTES_MAX,
             _ => 0,

@@ -1,6 +1,7 @@
 //! Decides the commands of a queue.
 
 use super::attempt::{Attempt, AttemptEnd};
+use super::checks::Checks;
 use super::command::{Action, AttemptId, Command};
 use super::event::Cause;
 use super::names::{CommitId, Label};
@@ -51,13 +52,10 @@ pub(in crate::ledger) fn judge<State: Rows>(
         }),
         Action::Finish { attempt, end } => finish(scheduler, attempt, end),
         Action::Report { commit, result, required } => {
-            let before = state.checks(&commit)?.unwrap_or_default();
-            let checks = before.clone().with(result, required);
-            if checks == before {
-                return Ok(unchanged(&scheduler));
-            }
-            external::record(&mut scheduler, &commit, &before, &checks)?;
-            event(scheduler, Cause::CheckReported(commit, checks))
+            change_checks(scheduler, commit, |checks| checks.with(result, required))
+        }
+        Action::Require { commit, check } => {
+            change_checks(scheduler, commit, |checks| if checks.is_green() { checks.requiring(check) } else { checks })
         }
         Action::AddProjects(names) => event_if_any(scheduler, recording::add_projects(&state, names)?),
         Action::RecordResults(results) => {
@@ -80,6 +78,20 @@ pub(in crate::ledger) fn judge<State: Rows>(
             _ => event(scheduler, Cause::WebhookAdvanced(webhook, up_to)),
         },
     }
+}
+
+fn change_checks<State: Rows>(
+    mut scheduler: Scheduler<'_, State>,
+    commit: CommitId,
+    change: impl FnOnce(Checks) -> Checks,
+) -> Result<Ruling, State::Error> {
+    let before = scheduler.state.checks(&commit)?.unwrap_or_default();
+    let checks = change(before.clone());
+    if checks == before {
+        return Ok(unchanged(&scheduler));
+    }
+    external::record(&mut scheduler, &commit, &before, &checks)?;
+    event(scheduler, Cause::CheckReported(commit, checks))
 }
 
 /// Whether an ordinary ingest of `head` would change anything. A poller asks its own replica first, so idle branches cost no consensus.

@@ -1,7 +1,7 @@
 //! The cards of environments: what runs in each, and how many changes wait for it.
 
 use maud::{Markup, html};
-use plimsoll_domain::whereabouts::{EnvironmentPrefix, RepositoryName};
+use plimsoll_domain::whereabouts::{CommitRef, EnvironmentPrefix, RepositoryName};
 use plimsoll_wire::http::v1::{ComparisonSide, Deployment, RolloutEnvironment, RolloutGap, SideKind};
 
 use crate::console::context::Context;
@@ -24,6 +24,7 @@ pub(super) fn list(context: &Context, environments: &[RolloutEnvironment]) -> Ma
                     h2 { (parts::link(&links::environment(name), short_name(environment))) (pending(current)) }
                     @if let Some(repository) = repository.as_ref().filter(|_| is_mixed) { p.soft { bdi { (repository) } } }
                     p { (version(current, runs.as_ref())) " " span.soft { "for " (context.lasting(&current.deployed_at)) } }
+                    (doubt(current))
                     @match gap {
                         Some(gap) if gap.arrives + gap.leaves == 0 => p { (summary(gap)) },
                         Some(gap) => p { a href={ (links::environment(name)) "#waiting" } { (summary(gap)) } },
@@ -46,7 +47,7 @@ pub(super) fn version(deployment: &Deployment, runs: Option<&ComparisonSide>) ->
     html! {
         @if let Some(tag) = runs.and_then(|runs| runs.tag.as_ref()) {
             bdi { (tag) }
-        } @else if let Some(commit) = runs.map(|runs| &*runs.commit).or(digits(deployment)) {
+        } @else if let Some(commit) = runs.map(|runs| runs.commit.clone()).or_else(|| digits(deployment)) {
             code { (format!("{commit:.7}")) }
         } @else if let Some(name) = deployment.image.as_ref().or(deployment.package_name.as_ref()) {
             bdi { (name) }
@@ -55,13 +56,19 @@ pub(super) fn version(deployment: &Deployment, runs: Option<&ComparisonSide>) ->
 }
 
 /// The commit of a deployment, without its repository.
-pub(super) fn digits(deployment: &Deployment) -> Option<&str> {
-    deployment.commit.as_ref()?.rsplit('@').next()
+pub(super) fn digits(deployment: &Deployment) -> Option<String> {
+    Some(CommitRef::parse(deployment.commit.as_ref()?)?.digits().to_owned())
 }
 
 pub(super) fn pending(deployment: &Deployment) -> Markup {
     html! {
         @if deployment.pending { " " span.pill.pending title="Only this node knows it, until it has a quorum again" { "pending" } }
+    }
+}
+
+pub(super) fn doubt(deployment: &Deployment) -> Markup {
+    html! {
+        @if let Some(doubt) = &deployment.doubt { p { span.odd { (parts::icon("odd")) } " " bdi { (words::sentence(doubt)) } } }
     }
 }
 

@@ -41,7 +41,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     for (place, deployment) in items.iter().enumerate().take(DEPLOYMENT_ROWS) {
         let before = items.get(place + 1);
         let compared = match before.and_then(cards::digits).zip(cards::digits(deployment)) {
-            Some((from, to)) => without_fetches(compare(context, repository, from, to)).await?,
+            Some((from, to)) => without_fetches(compare(context, repository, &from, &to)).await?,
             None => None,
         };
         rows.push(row(context, deployment, before, compared.as_ref()));
@@ -72,6 +72,7 @@ fn state(context: &Context, RolloutEnvironment { current, runs, gap, .. }: &Roll
             @if let Some(gap) = gap { (cards::summary(gap)) "." }
             @if runs.is_none() { "That is no commit of a repository that this node follows." }
         }
+        (cards::doubt(current))
         @if current.pending { p { "This deployment is pending: other nodes show it once this one has a quorum again." } }
         @if let Some(url) = &current.url { p.soft { (parts::external(url, url)) } }
     }

@@ -78,6 +78,7 @@ pub(crate) async fn list(
         (true, None) => if_permitted(runs_instead(listing, commit, branch).await, &mut found)?.unwrap_or_default(),
         _ => workflow_runs::of_push(listing, commit, branch).await?,
     };
+    found.has_runs = !runs.is_empty();
     let mut latest_runs = BTreeMap::new();
     for run in &runs {
         let Some(file) = run.file() else { continue };

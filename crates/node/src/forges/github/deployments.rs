@@ -14,7 +14,7 @@ use super::workflow_runs::file_of;
 use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::{Listing, filter};
-use crate::forges::report::{self, Maker, Outcome, Workflow};
+use crate::forges::report::{self, Job, Maker, Outcome, USUAL_TASK};
 use crate::validation::settings::is_workflow;
 
 /// The statuses of each deployment cost a request, so the history is read only this far.
@@ -96,8 +96,12 @@ pub(super) struct DeploymentStatusEvent {
 impl DeploymentStatusEvent {
     /// Whether an inactive deployment has a successor, only the list tells.
     pub(super) fn report(&self) -> Option<report::Deployment> {
-        let workflow = self.workflow_run.as_ref().and_then(Run::workflow);
-        self.deployment.report(&self.deployment_status, workflow).filter(|record| record.outcome != Outcome::Inactive)
+        let maker = match self.workflow_run.as_ref().and_then(Run::job) {
+            Some(job) => Maker::Job(job),
+            None if self.deployment_status.run_id().is_some() => Maker::UnknownJob,
+            None => Maker::Program,
+        };
+        self.deployment.report(&self.deployment_status, maker).filter(|record| record.outcome != Outcome::Inactive)
     }
 }
 
@@ -106,6 +110,7 @@ struct Deployment {
     id: u64,
     node_id: Option<String>,
     sha: String,
+    r#ref: Option<String>,
     task: Option<String>,
     environment: String,
     #[serde(default)]
@@ -133,8 +138,8 @@ struct Run {
 }
 
 impl Run {
-    fn workflow(&self) -> Option<Workflow> {
-        Some(Workflow { file: self.path.as_deref().and_then(file_of).map(str::to_owned), event: self.event.clone()? })
+    fn job(&self) -> Option<Job> {
+        Some(Job { name: self.path.as_deref().and_then(file_of).map(str::to_owned), event: self.event.clone()? })
     }
 }
 
@@ -166,8 +171,8 @@ impl Deployment {
         statuses.retain(|status| {
             status.outcome().is_some_and(|one| one == Outcome::Succeeded || Some(status.id) == latest)
         });
-        let workflow = workflow_of(listing, options, &statuses).await?;
-        let records: Vec<_> = statuses.iter().filter_map(|status| self.report(status, workflow.clone())).collect();
+        let maker = maker_of(listing, options, &statuses).await?;
+        let records: Vec<_> = statuses.iter().filter_map(|status| self.report(status, maker.clone())).collect();
         listing.remember(name, self.updated_at(), records.clone());
         Ok(records)
     }
@@ -186,9 +191,9 @@ impl Deployment {
         Ok(is_active.then(|| Status { id: self.id, state, created_at, ..Status::default() }))
     }
 
-    fn report(&self, status: &Status, workflow: Option<Workflow>) -> Option<report::Deployment> {
+    fn report(&self, status: &Status, maker: Maker) -> Option<report::Deployment> {
         let environment = status.environment.as_ref().filter(|name| !name.is_empty()).unwrap_or(&self.environment);
-        let task = self.task.clone().filter(|task| !task.is_empty()).unwrap_or_else(|| "deploy".to_owned());
+        let task = self.task.clone().filter(|task| !task.is_empty()).unwrap_or_else(|| USUAL_TASK.to_owned());
         Some(report::Deployment {
             id: ReportId { source: Source::Github, number: status.id },
             at: UnixNanos::from_rfc3339(&status.created_at)?,
@@ -196,7 +201,9 @@ impl Deployment {
             environment: environment.clone(),
             commit: CommitId::parse(&self.sha).ok()?,
             url: status.environment_url.clone(),
-            maker: Some(Maker { task, workflow }),
+            task,
+            reference: self.r#ref.clone(),
+            maker,
         })
     }
 }
@@ -216,21 +223,17 @@ impl Status {
     }
 }
 
-/// The workflow whose job has written these statuses. The token needs the permission *Actions* only if `deployed_by` names a workflow.
-async fn workflow_of(
-    listing: &mut Listing,
-    options: &ForgeOptions,
-    statuses: &[Status],
-) -> Result<Option<Workflow>, PollError> {
-    let Some(id) = statuses.iter().find_map(Status::run_id) else { return Ok(None) };
-    let is_needed = options.deployed_by.iter().any(|name| is_workflow(name));
+/// What has written these statuses. Without the permission *Actions*, a poll fails only if the configuration names a workflow.
+async fn maker_of(listing: &mut Listing, options: &ForgeOptions, statuses: &[Status]) -> Result<Maker, PollError> {
+    let Some(id) = statuses.iter().find_map(Status::run_id) else { return Ok(Maker::Program) };
+    let is_needed = options.deployed_by.iter().chain(&options.deploys_run_commit).any(|name| is_workflow(name));
     if !is_needed && listing.check_permission("runs").is_err() {
-        return Ok(None);
+        return Ok(Maker::UnknownJob);
     }
     let read = listing.one::<Run>(&format!("/actions/runs/{id}")).await;
     match listing.note_permission("runs", read) {
-        Ok(run) => Ok(run.workflow()),
-        Err(PollError::Absent(denied)) if denied.is_none() || !is_needed => Ok(None),
+        Ok(run) => Ok(run.job().map_or(Maker::UnknownJob, Maker::Job)),
+        Err(PollError::Absent(denied)) if denied.is_none() || !is_needed => Ok(Maker::UnknownJob),
         Err(error) => Err(error),
     }
 }

@@ -1,6 +1,7 @@
 //! GitLab's deployments, which look different in listings and in webhooks.
 
 use std::convert::identity;
+use std::time::Duration;
 
 use plimsoll_domain::ledger::environments::{ReportId, Source};
 use plimsoll_domain::ledger::validation::CommitId;
@@ -10,11 +11,19 @@ use serde::Deserialize;
 use super::time;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::listing::{Listing, filter};
-use crate::forges::report::{Deployment, Outcome};
+use crate::forges::report::{self, Deployment, Maker, Outcome, USUAL_TASK};
 
 /// GitLab wants this order together with both filters. With a fixed time, the URL and so its entity tag stay the same.
 const SUCCESSES: &str =
     "/deployments?status=success&order_by=finished_at&finished_after=2000-01-01T00:00:00Z&sort=desc&per_page=50";
+
+/// A list has the time at which the job has ended. A delivery has the time at which the deployment has heard of that.
+pub(crate) const DELIVERED_AFTER_MAX: Duration = Duration::from_secs(10);
+
+/// What has made a deployment, which a delivery does not tell.
+pub(crate) async fn maker_of(listing: &mut Listing, id: u64) -> Result<Maker, PollError> {
+    Ok(listing.one::<Listed>(&format!("/deployments/{id}")).await?.maker())
+}
 
 pub(crate) async fn list(
     listing: &mut Listing,
@@ -35,6 +44,7 @@ fn counts(status: &str, environment: &str) -> bool {
 struct Listed {
     id: u64,
     sha: String,
+    r#ref: Option<String>,
     status: String,
     updated_at: String,
     environment: Environment,
@@ -50,12 +60,32 @@ struct Environment {
 
 #[derive(Clone, Deserialize)]
 struct Job {
+    name: Option<String>,
     finished_at: Option<String>,
+    pipeline: Option<Pipeline>,
+}
+
+#[derive(Clone, Deserialize)]
+struct Pipeline {
+    source: Option<String>,
+}
+
+impl Job {
+    fn maker(&self) -> Maker {
+        match self.pipeline.as_ref().and_then(|pipeline| pipeline.source.clone()) {
+            Some(event) => Maker::Job(report::Job { name: self.name.clone(), event }),
+            None => Maker::UnknownJob,
+        }
+    }
 }
 
 impl Listed {
     fn finished_at(&self) -> Option<UnixNanos> {
         time::parse(self.deployable.as_ref().and_then(|job| job.finished_at.as_ref()).unwrap_or(&self.updated_at))
+    }
+
+    fn maker(&self) -> Maker {
+        self.deployable.as_ref().map_or(Maker::Program, Job::maker)
     }
 
     fn report(self) -> Option<Deployment> {
@@ -65,11 +95,13 @@ impl Listed {
         Some(Deployment {
             id: ReportId { source: Source::Gitlab, number: self.id },
             at: self.finished_at()?,
+            maker: self.maker(),
             environment: self.environment.name,
             commit: CommitId::parse(&self.sha).ok()?,
             url: self.environment.external_url,
             outcome: Outcome::Succeeded,
-            maker: None,
+            task: USUAL_TASK.to_owned(),
+            reference: self.r#ref,
         })
     }
 }
@@ -80,6 +112,9 @@ pub(super) struct DeploymentEvent {
     deployment_id: Option<u64>,
     status: String,
     status_changed_at: Option<String>,
+    /// The id of the job. A delivery has neither its name nor the source of its pipeline.
+    deployable_id: Option<u64>,
+    r#ref: Option<String>,
     environment: String,
     environment_external_url: Option<String>,
     /// The only field with the full id of the commit.
@@ -98,7 +133,9 @@ impl DeploymentEvent {
             commit: CommitId::parse(self.commit_url?.rsplit('/').next()?).ok()?,
             url: self.environment_external_url,
             outcome: Outcome::Succeeded,
-            maker: None,
+            task: USUAL_TASK.to_owned(),
+            reference: self.r#ref,
+            maker: if self.deployable_id.is_some() { Maker::UnknownJob } else { Maker::Program },
         })
     }
 }

@@ -49,12 +49,14 @@ pub(crate) async fn list_rollout_environments(
     let matches = filter.matcher();
     let mut unlisted: BTreeSet<&str> = all.iter().map(|one| one.name.as_str()).collect();
     unlisted.retain(|one| matches(one) && name.as_deref().is_none_or(|name| name == *one));
-    let unlinked = |environment: &Environment| RolloutEnvironment {
-        name: environment.name.to_string(),
-        current: environments.deployment_json(&environment.current, &epochs),
-        repository: None,
-        runs: None,
-        gap: None,
+    let unlinked = |environment: &Environment| {
+        environments.current_json(environment, &epochs).map(|current| RolloutEnvironment {
+            name: environment.name.to_string(),
+            current,
+            repository: None,
+            runs: None,
+            gap: None,
+        })
     };
     let mut list = RolloutEnvironmentList::default();
     let deadline = Instant::now() + WAIT_MAX;
@@ -79,7 +81,7 @@ pub(crate) async fn list_rollout_environments(
                     repository: repository_name.clone(),
                     runs: Some(side.to_json(&comparer)),
                     gap: gap(&sides, side, &linked).await?,
-                    ..unlinked(environment)
+                    ..unlinked(environment)?
                 });
             }
         }
@@ -87,7 +89,9 @@ pub(crate) async fn list_rollout_environments(
     list.repositories.sort();
     list.total += unlisted.len() as u64;
     let room = filter.limit() - list.items.len();
-    list.items.extend(all.iter().filter(|one| unlisted.contains(one.name.as_str())).take(room).map(unlinked));
+    for environment in all.iter().filter(|one| unlisted.contains(one.name.as_str())).take(room) {
+        list.items.push(unlinked(environment)?);
+    }
     Ok(reading.answer(&list))
 }
 

@@ -44,6 +44,9 @@ pub struct ComparisonSide {
     /// The release that this commit is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tag: Option<String>,
+    /// In a comparison, why the environment may run any other commit by now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
 }
 
 /// A pull request, or a commit without one. A copy is listed as its original, and a revert only through its target.

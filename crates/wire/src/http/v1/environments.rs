@@ -117,6 +117,9 @@ pub struct Deployment {
     /// Whether the report waits at this node for a quorum. Other nodes do not show it yet, and a new deployment has the version 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pending: bool,
+    /// Why something else may run there by now. Only the current deployment of an environment can have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
 }
 
 /// A page of environments, by name.

@@ -13,7 +13,7 @@ use super::decided::Decided;
 use crate::compact::{self, Compact};
 use crate::peer::{
     Blob, EXTENDS_LEDGER, FrameError, HAS_DESCRIPTIONS, HAS_ENVIRONMENTS, HAS_LEDGER, HAS_PROJECTS, HAS_REPORTS,
-    HAS_VALIDATION, decode, encode,
+    HAS_VALIDATION, REQUIRES_AGAIN, decode, encode,
 };
 use crate::record::ledger::{
     Ballot, FormerLedger, LogEntry, LogPlace, RecordedEvent, Seats, StoredSeat, TextPart, decode_event, encode_event,
@@ -241,6 +241,7 @@ pub fn decode_answer(frame: &[u8]) -> Result<Answer, FrameError> {
 /// A node that meets an unknown event stops following the ledger. So a command is refused as long as any member speaks older versions only.
 pub const fn known_since(command: &CommandBody) -> u16 {
     match command {
+        CommandBody::Validation(validation::Command { action: Action::Require { .. }, .. }) => REQUIRES_AGAIN,
         CommandBody::Directives(directives::Command::DescribeMerge(_))
         | CommandBody::Environments(environments::Command::Object(_)) => HAS_DESCRIPTIONS,
         CommandBody::Validation(validation::Command {

@@ -67,6 +67,20 @@ fn a_check_that_is_required_later_leaves_green_commits_green_and_a_mended_typo_c
 }
 
 #[test]
+fn a_check_that_a_green_commit_was_excused_from_takes_green_back_when_it_runs_after_all() {
+    let mut trunk = Trunk::external("ABC");
+    for letter in ['A', 'B', 'C'] {
+        trunk.report_to(&["build"], (letter, "build", Green, 1));
+    }
+    trunk.report_to(&CHECKS, ('C', "lint", Red, 2));
+    trunk.submit(Action::Require { commit: id('B'), check: Label::new("lint") }).unwrap();
+    assert_eq!(['A', 'B', 'C'].map(|letter| trunk.colour(letter)), [Some(Green), None, Some(Red)]);
+    assert_eq!(trunk.last_green(), Some(id('A')));
+    trunk.report_to(&CHECKS, ('B', "lint", Green, 3));
+    assert_eq!(trunk.last_green(), Some(id('B')));
+}
+
+#[test]
 fn the_requests_of_a_former_runner_are_cancelled() {
     let mut trunk = Trunk::with_slots(1);
     trunk.push("A");

@@ -27,6 +27,8 @@ pub(crate) enum ActionV9 {
     AddProjects(Vec<String>),
     RecordResults(Form<NewResults>),
     AnnounceProjects(Form<ProjectTurns>),
+    // Since version 18.
+    Require(String, String),
 }
 
 impl Recorded for Action {
@@ -46,6 +48,7 @@ impl Recorded for Action {
             Self::Report { commit, result, required } => {
                 ActionV9::Report(commit.write(), result.write(), required.write())
             }
+            Self::Require { commit, check } => ActionV9::Require(commit.write(), check.write()),
             Self::CancelBuilds => ActionV9::CancelBuilds,
             Self::AddProjects(names) => ActionV9::AddProjects(names.write()),
             Self::RecordResults(results) => ActionV9::RecordResults(results.write()),
@@ -74,6 +77,7 @@ impl Recorded for Action {
             ActionV9::Report(commit, result, required) => {
                 Self::Report { commit: read(commit)?, result: read(result)?, required: read(required)? }
             }
+            ActionV9::Require(commit, check) => Self::Require { commit: read(commit)?, check: read(check)? },
             ActionV9::CancelBuilds => Self::CancelBuilds,
             ActionV9::AddProjects(names) => Self::AddProjects(read(names)?),
             ActionV9::RecordResults(results) => Self::RecordResults(read(results)?),
