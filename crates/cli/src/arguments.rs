@@ -133,7 +133,7 @@ Example:
     /// Export the statuses in a data directory as files for `plimsoll import`
     ///
     /// Use it to move to another cluster or storage engine. Each tenant gets its own file: import it with an API token of that tenant.
-    /// Transitions keep their ids and their order, and get new timestamps. Retired artifacts are left out.
+    /// Transitions keep their ids and their order, and get new timestamps. Retired artifacts are only listed, in TENANT.retired.
     #[command(after_help = "\
 Example:
   $ plimsoll export --data-dir /var/lib/plimsoll exported

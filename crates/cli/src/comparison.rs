@@ -66,7 +66,9 @@ pub(crate) async fn run(client: &Client, arguments: &CompareArguments, printer: 
     if arguments.fail_if_missing {
         check_missing(&comparison, &arguments.allow, printer)?;
         return doubt_of_sides(&comparison).map_or(Ok(()), |doubt| {
-            Err(Failure::Undoes { detail: format!("{doubt}. Report what runs there with `plimsoll deployed`") })
+            Err(Failure::Undoes {
+                detail: format!("{doubt}. Until its next deployment, name the commit that runs there"),
+            })
         });
     }
     if let Some(doubt) = doubt_of_sides(&comparison) {

@@ -228,8 +228,8 @@ impl<'a> Recorder<'a> {
             && self.submitted() > submitted_before
         {
             warn!(
-                %repository, environment, %reason,
-                "a record is not taken for a deployment: set deployed_by or deploys_run_commit, or run `plimsoll deployed` in the job"
+                %repository, environment, job = record.maker.job_name(), %reason,
+                "a record is not taken for a deployment: see \"Say what deploys\" in the guide to forges"
             );
         }
         Ok(())

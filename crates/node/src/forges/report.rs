@@ -96,6 +96,15 @@ pub(crate) enum Maker {
     UnknownJob,
 }
 
+impl Maker {
+    pub(super) fn job_name(&self) -> Option<&str> {
+        match self {
+            Self::Job(job) => job.name.as_deref(),
+            Self::Program | Self::UnknownJob => None,
+        }
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Job {
     /// The file of its workflow at GitHub, such as `deploy.yml`. At GitLab, the name of the job.

@@ -95,10 +95,7 @@ pub(super) fn standing(followed: &Followed, options: &ForgeOptions, record: &Dep
 
 /// Whether one of the patterns matches the name of the record's job, or its task.
 fn is_named_in(patterns: &[String], record: &Deployment) -> bool {
-    let job = match &record.maker {
-        Maker::Job(job) => job.name.as_deref(),
-        Maker::Program | Maker::UnknownJob => None,
-    };
+    let job = record.maker.job_name();
     // GitLab has no tasks, and `deploy` is the usual name of a job there.
     let has_task = record.id.source == Source::Github;
     // Every job of GitHub Actions has the usual task, so `deploy*` must not match it.

@@ -86,14 +86,15 @@ fn patterns(list: &Value) -> Result<Vec<String>, String> {
     })
 }
 
+/// A workflow is named by its file, with or without its folder.
 fn jobs_and_tasks(list: &Value) -> Result<Vec<String>, String> {
-    texts(list, 1..=PATTERNS_MAX, |text| Some(text.trim().to_owned()).filter(|name| !name.is_empty())).ok_or_else(
-        || {
-            format!(
-                r#"must be a list of 1 to {PATTERNS_MAX} files of workflows, or names of jobs or tasks, such as ["deploy.yml"]"#
-            )
-        },
-    )
+    let name = |text: &str| {
+        let name = text.trim().trim_start_matches(".github/workflows/");
+        (!name.is_empty()).then(|| name.to_owned())
+    };
+    texts(list, 1..=PATTERNS_MAX, name).ok_or_else(|| {
+        format!(r#"must be a list of 1 to {PATTERNS_MAX} files of workflows, or names of jobs or tasks, such as ["deploy.yml"]"#)
+    })
 }
 
 fn names(list: &Value) -> Result<Vec<EnvironmentName>, String> {

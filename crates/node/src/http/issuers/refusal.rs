@@ -14,13 +14,13 @@ pub(crate) enum Refusal {
     Malformed,
     #[error("the token's claim `{0}` is missing or malformed")]
     Claim(&'static str),
-    #[error("this node does not trust the token's issuer, {}", quoted(.0))]
+    #[error("this node does not trust the token's issuer, {}: `url` must be exactly that, also in its last slash", quoted(.0))]
     Issuer(String),
     #[error(
         "the token's header is malformed, or its algorithm is not one of RS256 to RS512, PS256 to PS512, ES256, ES384 and EdDSA"
     )]
     Algorithm,
-    #[error("the token is no access token, and no ID token: {0}")]
+    #[error("a token of this kind gives no access: {0}")]
     OtherKind(String),
     #[error("the token is bound to a key by its claim `cnf`, and this node cannot check that the sender has that key")]
     Bound,

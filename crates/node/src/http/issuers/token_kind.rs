@@ -9,6 +9,9 @@ use super::refusal::{Refusal, quoted};
 const OTHER_TYPES: [&str; 5] =
     ["logout+jwt", "secevent+jwt", "dpop+jwt", "token-introspection+jwt", "oauth-authz-req+jwt"];
 
+/// Keycloak names the kind in the claim `typ`. Its refresh tokens last far longer than its access tokens.
+const OTHER_TYPES_IN_CLAIM: [&str; 3] = ["refresh", "offline", "logout"];
+
 /// The key in the claim `events` of a logout token, which need not have a `typ`.
 const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
@@ -19,10 +22,15 @@ pub(super) fn check(header: &Header, claims: &Claims, required_type: Option<&str
     if let Some(required) = required_type.map(short_type)
         && own_type.as_ref() != Some(&required)
     {
-        return Err(Refusal::OtherKind(format!("the `typ` of its header is {seen}, and must be {required:?}")));
+        return Err(Refusal::OtherKind(format!("the `typ` of its header is {seen}, and `token_type` is {required:?}")));
     }
     if own_type.is_some_and(|own| OTHER_TYPES.contains(&own.as_str())) {
         return Err(Refusal::OtherKind(format!("the `typ` of its header is {seen}")));
+    }
+    if let Some(kind) = claims.get("typ").and_then(|kind| kind.as_str())
+        && OTHER_TYPES_IN_CLAIM.contains(&kind.to_ascii_lowercase().as_str())
+    {
+        return Err(Refusal::OtherKind(format!("its claim `typ` is {}", quoted(kind))));
     }
     if claims.get("events").is_some_and(|events| events.get(LOGOUT_EVENT).is_some()) {
         return Err(Refusal::OtherKind("its claim `events` tells of a logout".to_owned()));

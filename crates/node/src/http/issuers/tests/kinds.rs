@@ -2,8 +2,9 @@
 
 use super::*;
 
+/// <https://github.com/Flowfin/jellyfin-plugin-sso/issues/1317>, <https://github.com/3scale/APIcast/issues/643>
 #[tokio::test(start_paused = true)]
-async fn a_logout_token_and_a_token_that_is_bound_to_a_key_give_no_access() {
+async fn a_logout_token_a_refresh_token_and_a_token_that_is_bound_to_a_key_give_no_access() {
     let key = Key::new("one");
     let node = Node::start(&Server::with(&[key.jwk()]));
     let typed = |typ: &str| key.sign(&json!({"alg": "ES256", "typ": typ}), &claims(&json!({})));
@@ -11,17 +12,20 @@ async fn a_logout_token_and_a_token_that_is_bound_to_a_key_give_no_access() {
     for (token, words) in [
         (typed("logout+jwt"), "`typ` of its header is \"logout+jwt\""),
         (typed("application/SecEvent+JWT"), "secevent+jwt"),
+        (key.token(&json!({"typ": "Refresh"})), "its claim `typ` is \"Refresh\""),
         (key.token(&logout), "tells of a logout"),
         (key.token(&json!({"cnf": {"jkt": "thumbprint"}})), "`cnf`"),
     ] {
         let (status, detail) = node.read(&token).await;
         assert!(status == 401 && detail.contains(words), "{status} {detail}");
     }
+    assert_eq!(node.status(&key.token(&json!({"typ": "Bearer"}))).await, 200);
     for typ in ["JWT", "at+jwt", "JOSE"] {
         assert_eq!(node.status(&typed(typ)).await, 200, "{typ}");
     }
 }
 
+/// <https://github.com/auth0/node-jsonwebtoken/issues/1004>
 #[tokio::test(start_paused = true)]
 async fn token_type_keeps_id_tokens_out() {
     let key = Key::new("one");
