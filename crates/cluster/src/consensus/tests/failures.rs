@@ -56,11 +56,11 @@ async fn a_leader_whose_task_has_panicked_steps_down_and_may_lead_again_after_it
     let (mut leading, mut others): (Vec<Node>, Vec<Node>) = net.three().await.into_iter().partition(Node::leads);
     let mut failed = leading.remove(0);
     assert!(timeout(PATIENCE, failed.tasks.join_next()).await.is_err());
-    net.0.lock().unwrap().broken_clock = Some(failed.id);
+    net.0.lock().unwrap().doomed_task = Some(failed.deciding_task);
     // The command is sent again, and the next leader decides it.
     others[0].put("spec", "text").await.unwrap();
     assert!(timeout(PATIENCE, failed.tasks.join_next()).await.unwrap().unwrap().unwrap_err().is_panic());
-    net.0.lock().unwrap().broken_clock = None;
+    net.0.lock().unwrap().doomed_task = None;
     assert!(others.iter().any(Node::leads));
     assert!(!failed.consensus.shared.may_lead());
 

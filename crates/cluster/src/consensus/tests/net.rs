@@ -22,8 +22,8 @@ pub(super) struct World {
     pub(super) leaving: BTreeSet<NodeId>,
     /// The newest version that the oldest node speaks.
     pub(super) common_version: Option<u16>,
-    /// A node whose wall clock panics.
-    pub(super) broken_clock: Option<NodeId>,
+    /// A task that panics when it reads the wall clock.
+    pub(super) doomed_task: Option<tokio::task::Id>,
     /// How much longer than a moment the disks take to sync.
     pub(super) slowness: Duration,
     /// Nodes whose disks are fast all the same.
@@ -107,6 +107,7 @@ pub(super) struct Node {
     pub(super) consensus: Consensus,
     pub(super) engine: Memory,
     pub(super) tasks: JoinSet<()>,
+    pub(super) deciding_task: tokio::task::Id,
     pub(super) disk: JoinHandle<()>,
 }
 
@@ -129,8 +130,8 @@ impl Net {
         };
         let (began, net) = (Instant::now(), self.clone());
         let wall_clock = move || {
-            let broken_clock = net.0.lock().unwrap().broken_clock;
-            assert_ne!(broken_clock, Some(id), "on purpose");
+            let doomed_task = net.0.lock().unwrap().doomed_task;
+            assert!(doomed_task.is_none() || doomed_task != tokio::task::try_id(), "on purpose");
             UnixNanos::new(u64::try_from(began.elapsed().as_nanos()).unwrap())
         };
         let options = ConsensusOptions {
@@ -142,9 +143,11 @@ impl Net {
             seed,
         };
         let consensus = Consensus::start(options).await.unwrap();
-        let tasks = ConsensusTask::ALL.map(|task| consensus.clone().run(task)).into_iter().collect();
+        let mut tasks = JoinSet::new();
+        let task_ids = ConsensusTask::ALL.map(|task| tasks.spawn(consensus.clone().run(task)).id());
+        let deciding_task = task_ids[ConsensusTask::Deciding as usize];
         self.0.lock().unwrap().nodes.insert(id, consensus.clone());
-        Node { id, consensus, engine, tasks, disk: working }
+        Node { id, consensus, engine, tasks, deciding_task, disk: working }
     }
 
     /// Three nodes, of which the first had formed a ledger by itself.

@@ -50,6 +50,8 @@ async fn a_new_key_under_the_old_id_passes_at_once_and_ends_the_old_key() {
     let [old, new] = ["main", "main"].map(Key::new);
     let server = Server::with(&[old.jwk()]);
     let node = Node::start(&server);
+    // A token that waits for the first fetch would use up the one fetch of this minute.
+    sleep(Duration::from_secs(1)).await;
     assert_eq!(node.status(&lasting(&old)).await, 200);
     server.publish(&[new.jwk()]);
     assert_eq!(node.status(&lasting(&new)).await, 200);
