@@ -35,15 +35,17 @@ pub(crate) fn clear(folder: &Path, keep: &[&str]) -> io::Result<()> {
     results.into_iter().collect()
 }
 
-/// Removes the locks and the partial packs of a killed git.
-pub(crate) fn remove_leftovers(git_dir: &Path) -> io::Result<()> {
+/// Removes the locks and the partial packs of a killed git. Returns their size in bytes.
+pub(crate) fn remove_leftovers(git_dir: &Path) -> io::Result<u64> {
+    let mut bytes = 0;
     for entry in entries(git_dir)? {
         let name = entry.file_name().to_string_lossy().into_owned();
         if entry.file_type()?.is_dir() {
-            remove_leftovers(&entry.path())?;
+            bytes += remove_leftovers(&entry.path())?;
         } else if name.ends_with(".lock") || name.starts_with("tmp_") {
+            bytes += entry.metadata().map_or(0, |metadata| metadata.len());
             remove(&entry.path())?;
         }
     }
-    Ok(())
+    Ok(bytes)
 }

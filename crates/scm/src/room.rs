@@ -25,7 +25,7 @@ pub type SpareBytes = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 #[derive(Default)]
 pub(crate) struct Room {
     spare_bytes: Option<SpareBytes>,
-    /// When a fetch did not fit, and into how many bytes.
+    /// When a fetch was ended, and how many spare bytes are known to be too few for it.
     too_small: Mutex<Option<(Instant, u64)>>,
 }
 
@@ -57,8 +57,9 @@ impl Room {
                 fetched = fetch => return fetched,
                 () = runs_short => {}
             }
-            *too_small() = Some((Instant::now(), at_start));
-            mirror.with_files(files::remove_leftovers).await?;
+            // Another program may have filled the disk meanwhile. The fetch answers only for what it has written.
+            let written = mirror.with_files(files::remove_leftovers).await?;
+            *too_small() = Some((Instant::now(), at_start.min(written + MARGIN_BYTES)));
         }
         Err(ScmError::failed("the data disk has no room for the mirror of this repository beside the node's own data"))
     }

@@ -364,19 +364,40 @@ async fn a_mirror_whose_configuration_is_empty_is_fetched_again() {
     assert_eq!(follower.title(&second), "Second");
 }
 
+/// Follows a source on a disk whose 100 spare MiB are gone during the first fetch. By then the fetch has written `pack_mib` of them.
+///
+/// Each look at the disk takes the next of the returned numbers, and then the last.
+fn follow_on_a_disk_that_fills(source: &Source, pack_mib: u64) -> (Follower<Git>, Arc<Mutex<Vec<u64>>>) {
+    let spare = Arc::new(Mutex::new(vec![0, 100 << 20]));
+    let looks = Arc::clone(&spare);
+    let partial_pack = source.path("mirror/objects/pack/tmp_pack_large");
+    let spare_bytes = move || {
+        let mut looks = looks.lock().unwrap();
+        let spare = if looks.len() > 1 { looks.pop() } else { looks.first().copied() };
+        if spare == Some(0) {
+            fs::File::create(&partial_pack).unwrap().set_len(pack_mib << 20).unwrap();
+        }
+        spare
+    };
+    let git = Git::new(&source.location(), source.path("mirror"), None).sharing(Host::default(), Arc::new(spare_bytes));
+    (Follower::new(git), spare)
+}
+
+#[tokio::test]
+async fn a_fetch_is_tried_again_as_soon_as_another_program_has_freed_the_room_that_it_took() {
+    let source = Source::new();
+    source.commit("First");
+    let (mut follower, spare) = follow_on_a_disk_that_fills(&source, 1);
+    assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "has no room for the mirror");
+    *spare.lock().unwrap() = vec![100 << 20];
+    assert!(follower.fetch().await);
+}
+
 #[tokio::test]
 async fn a_fetch_ends_when_the_disk_runs_short_and_is_not_tried_again_until_there_is_more_room() {
     let source = Source::new();
     source.commit("First");
-    // Each look at the disk takes the next of these, and then the last.
-    let spare = Arc::new(Mutex::new(vec![0, 100 << 20]));
-    let looks = Arc::clone(&spare);
-    let spare_bytes = move || {
-        let mut looks = looks.lock().unwrap();
-        if looks.len() > 1 { looks.pop() } else { looks.first().copied() }
-    };
-    let git = Git::new(&source.location(), source.path("mirror"), None).sharing(Host::default(), Arc::new(spare_bytes));
-    let mut follower = Follower::new(git);
+    let (mut follower, spare) = follow_on_a_disk_that_fills(&source, 100);
     for _ in 0..2 {
         assert_fails(follower.upstream.fetch(&follower.refs, &follower.commits).await, "has no room for the mirror");
         *spare.lock().unwrap() = vec![100 << 20];
