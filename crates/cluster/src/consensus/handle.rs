@@ -252,11 +252,12 @@ impl Consensus {
         self.shared.state()
     }
 
-    /// Whether this node would count for a quorum, if it is a voter.
+    /// Whether this node would count for a quorum, if it is a voter. A node without a seat would: it is a voter moments after it joins,
+    /// sooner than the others ask it again.
     pub(crate) fn could_vote(&self) -> bool {
         let Shared { seat, disk, .. } = &*self.shared;
         let has_stopped = matches!(self.state(), LedgerState::UpgradeNeeded | LedgerState::Diverged);
-        seat.get().is_some_and(|seat| seat.takes_part()) && !has_stopped && disk.has_room() && !disk.hangs()
+        seat.get().is_none_or(|seat| seat.takes_part()) && !has_stopped && disk.has_room() && !disk.hangs()
     }
 
     /// This node's view of the ledger.
