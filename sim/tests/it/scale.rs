@@ -17,7 +17,8 @@ fn bytes_over_a_boundary_grow_with_regions_and_not_with_nodes() {
     let folder = TempDir::new().expect("a folder");
     let file = folder.path().join("scale.svg");
     let svg = file.to_str().expect("its name is a text");
-    let output = simulate(&["scale", "--nodes", "3,6", "--regions", "3", "--seconds", "2", "--svg", svg]);
+    // Nodes also talk every few seconds. In a shorter run, the result depends on whether that falls into it.
+    let output = simulate(&["scale", "--nodes", "3,6", "--regions", "3", "--seconds", "6", "--svg", svg]);
     let told = text(&output);
     assert!(output.status.success(), "{told}");
     let rows = rows(&told);
@@ -26,7 +27,7 @@ fn bytes_over_a_boundary_grow_with_regions_and_not_with_nodes() {
     let [_, _, three, six] = rows.as_slice() else { panic!("{told}") };
     let (of_three, of_six) = (three[2], six[2]);
     assert!(of_three > 20.0 && of_six > 20.0, "{told}");
-    assert!(of_six <= 1.5 * of_three, "{told}");
+    assert!(of_six <= 1.25 * of_three, "{told}");
     let picture = std::fs::read_to_string(&file).expect("it was written");
     assert_eq!(picture.matches("<circle").count(), 8, "{picture}");
 }
