@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use plimsoll_store::directory::free_bytes;
 
+use crate::cluster::until;
 use crate::machine::command;
 
 /// An ext4 file system in a file, mounted over a loop device. Gone when dropped: whatever has files open there has to have
@@ -101,6 +102,22 @@ impl Disk {
     pub fn cut(&self) {
         let stopped = command("xfs_io", &["-x", "-c", "shutdown", &self.mount_point().to_string_lossy()]);
         stopped.expect("a file system can be stopped");
+    }
+
+    /// Starts the file system again after [`Disk::cut`].
+    ///
+    /// # Panics
+    /// If it does not come back.
+    pub fn remount(&self) {
+        until("the disk works again", || {
+            // A git process of the node can outlive it for a moment.
+            if self.unmount().is_err() {
+                return false;
+            }
+            self.mount().expect("a disk can be mounted");
+            // `ip netns exec` in another test copies all mounts. While a copy lives, mounting returns the file system that was stopped.
+            fs::File::open(self.mount_point()).and_then(|folder| folder.sync_all()).is_ok()
+        });
     }
 
     /// Makes every write to the file system wait, until the result is dropped.

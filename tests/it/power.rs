@@ -30,8 +30,7 @@ fn cut_and_come_back(engine: &str) {
             disk.cut();
             node.kill();
         });
-        disk.unmount().unwrap();
-        disk.mount().unwrap();
+        disk.remount();
         let node = start(&data);
         check(&node, &before, &mut known.lock().unwrap());
         assert!(node.stop().success());

@@ -65,8 +65,7 @@ fn comes_over(engine: &str, disk: &Disk, begin: impl Fn(), end: impl Fn()) {
             disk.cut();
             node.kill();
         });
-        disk.unmount().unwrap();
-        disk.mount().unwrap();
+        disk.remount();
         node = start();
         check(&node, &before, &mut known.lock().unwrap());
     }

@@ -83,9 +83,7 @@ pub(super) fn lose_power(cluster: &Cluster, number: u8, disk: &Disk) {
     cluster.freeze(number);
     disk.cut();
     cluster.kill(number);
-    // A git process of the node can outlive it for a moment.
-    until("the disk is unmounted", || disk.unmount().is_ok());
-    disk.mount().unwrap();
+    disk.remount();
 }
 
 /// What was acknowledged: the version of each directive, and what it says since.
