@@ -17,7 +17,7 @@ use super::refusal::{Refusal, quoted};
 use super::{KEYS_WAIT_MAX, signatures, token_kind};
 use crate::http::scopes::Grant;
 
-/// The least time between two fetches that tokens cause. Anybody can send a token with an unknown key id.
+/// The least time between two fetches with the same [`FetchCause`]. Anybody can send a token with an unknown key id.
 const REFETCH_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A key that the issuer has withdrawn is accepted for up to this long.
@@ -39,8 +39,17 @@ struct State {
     fetched_at: Option<UnixNanos>,
     /// Since when tokens wait for a fetch that is overdue.
     overdue_since: Option<Instant>,
-    /// When a token has last caused a fetch.
-    asked_at: Option<Instant>,
+    /// When a token with an unknown key id has last caused a fetch.
+    asked_for_unknown_key: Option<Instant>,
+    /// The same for a wrong signature. Each cause has its own limit, so that a damaged token does not hold up a rotation.
+    asked_for_wrong_signature: Option<Instant>,
+}
+
+/// Why a token makes the node fetch the keys.
+#[derive(Clone, Copy)]
+enum FetchCause {
+    UnknownKey,
+    WrongSignature,
 }
 
 /// A token whose signature, issuer and audience are right.
@@ -98,7 +107,8 @@ impl Issuer {
             }
         }
         // Some issuers give a new key the id of the old key, so a wrong signature is a reason to fetch too.
-        self.ask_for_keys();
+        let is_known = header.kid.as_ref().is_some_and(|id| keys.has_id(id));
+        self.ask_for_keys(if is_known { FetchCause::WrongSignature } else { FetchCause::UnknownKey });
         Err(self.no_key(header.kid.as_deref(), keys))
     }
 
@@ -134,14 +144,18 @@ impl Issuer {
         }
     }
 
-    /// Has the keys fetched again, unless a token has just caused that.
-    fn ask_for_keys(&self) {
+    /// Has the keys fetched again, unless a token has just done that for the same cause.
+    fn ask_for_keys(&self, cause: FetchCause) {
         self.state.send_if_modified(|state| {
+            let asked_at = match cause {
+                FetchCause::UnknownKey => &mut state.asked_for_unknown_key,
+                FetchCause::WrongSignature => &mut state.asked_for_wrong_signature,
+            };
             // A fetch that is under way counts as this one. Otherwise a request that has waited for it would ask once more.
-            let may_ask = state.asked_at.is_none_or(|at| at.elapsed() >= REFETCH_INTERVAL);
+            let may_ask = asked_at.is_none_or(|at| at.elapsed() >= REFETCH_INTERVAL);
             if may_ask {
+                *asked_at = Some(Instant::now());
                 state.is_fetching = true;
-                state.asked_at = Some(Instant::now());
             }
             may_ask
         });

@@ -50,8 +50,6 @@ async fn a_new_key_under_the_old_id_passes_at_once_and_ends_the_old_key() {
     let [old, new] = ["main", "main"].map(Key::new);
     let server = Server::with(&[old.jwk()]);
     let node = Node::start(&server);
-    // A token that waits for the first fetch would use up the one fetch of this minute.
-    sleep(Duration::from_secs(1)).await;
     assert_eq!(node.status(&lasting(&old)).await, 200);
     server.publish(&[new.jwk()]);
     assert_eq!(node.status(&lasting(&new)).await, 200);
@@ -59,6 +57,17 @@ async fn a_new_key_under_the_old_id_passes_at_once_and_ends_the_old_key() {
         assert_eq!(node.read(&lasting(&old)).await, (401, "the token's signature is wrong".to_owned()));
     }
     assert_eq!(server.fetches(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_signature_does_not_hold_up_the_first_token_of_a_new_key() {
+    let [old, forged, new] = ["old", "old", "new"].map(Key::new);
+    let server = Server::with(&[old.jwk()]);
+    let node = Node::start(&server);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(node.status(&lasting(&forged)).await, 401);
+    server.publish(&[old.jwk(), new.jwk()]);
+    assert_eq!((node.status(&lasting(&new)).await, server.fetches()), (200, 3));
 }
 
 #[tokio::test(start_paused = true)]
