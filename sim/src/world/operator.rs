@@ -161,8 +161,13 @@ async fn members(host: u8, weather: &Weather) -> Vec<Value> {
 
 /// Forgets those that were at the address of a host, and were replaced by the one that is there now.
 async fn forget(host: u8, member: &Host, weather: &Weather) {
-    let (address, current) = (address_of(member.number, HTTP_PORT).to_string(), member.node_id());
     let members = members(host, weather).await;
+    let address = address_of(member.number, HTTP_PORT).to_string();
+    let current = member.node_id();
+    // A node that is still starting may be listed already, and the operator cannot tell it from the lost nodes.
+    if current.is_empty() {
+        return;
+    }
     for gone in members.iter().filter(|gone| gone["http"] == address && gone["node_id"] != current) {
         let id = gone["node_id"].as_str().unwrap_or_default();
         let path = format!("/cluster/members/{id}");
