@@ -1,6 +1,6 @@
 //! Runs a command in a process group of its own, so that it can be ended with all its children.
 //!
-//! Those that leave the group are ended too: by the worker as its descendants, and by the watchdog if the worker is killed.
+//! Those that leave the group are ended too: by the worker as its descendants, and by a watchdog if the worker is killed.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, PipeReader};
@@ -25,14 +25,20 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(1);
 /// How often the worker looks whether the processes have ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The variable by which the watchdog knows the processes of its build.
+/// The variable by which a watchdog knows the processes of its build.
 const BUILD_VARIABLE: &str = "PLIMSOLL_BUILD";
 
-/// Kills the processes that have the variable `$1`, and its own process group, when its standard input closes. The kernel closes it
-/// however the worker ends.
-const WATCHDOG: &str = r#"trap '' HUP INT TERM; read -r line
-for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
-kill -s KILL 0"#;
+/// A watchdog is a shell that waits until its standard input closes. The kernel closes it however the worker ends.
+const AWAIT_END_OF_WORKER: &str = "trap '' HUP INT TERM; read -r line";
+
+/// Kills the watchdog's own process group.
+const KILL_GROUP: &str = "kill -s KILL 0";
+
+/// Kills the processes that have the variable `$1`. It looks three times, because a process shows no variables during an `exec`.
+const KILL_BY_VARIABLE: &str = r#"for pause in 0 1 1; do
+  sleep $pause
+  for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do id=${file#/proc/}; kill -s KILL "${id%/*}"; done
+done"#;
 
 /// A running command and its children. Dropping it kills them.
 pub(super) struct ProcessGroup {
@@ -40,7 +46,8 @@ pub(super) struct ProcessGroup {
     leader: Child,
     descendants: Descendants,
     /// As a member, it also keeps the id of the group from being reused after the leader has exited.
-    _watchdog: Option<Child>,
+    _group_watchdog: Option<Child>,
+    variable_watchdog: Option<Child>,
     /// Closes when the output has been read to its end.
     reading: oneshot::Sender<()>,
 }
@@ -54,14 +61,19 @@ impl ProcessGroup {
             read(reader);
             drop(done);
         })?;
-        let mut descendants = Descendants::from_now();
         let build = format!("{:016x}", RandomState::new().hash_one(0));
+        // It starts before the build, so that no moment is unwatched. A build works without watchdogs, as in an image that has no shell.
+        let variable = format!("{BUILD_VARIABLE}={build}");
+        let variable_watchdog = watchdog(KILL_BY_VARIABLE).arg(variable).process_group(0).spawn().ok();
+        let mut descendants = Descendants::from_now();
         command.env(BUILD_VARIABLE, &build).process_group(0);
         let leader = command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
         let id = id_of(&leader);
-        // A build works without a watchdog, as in an image that has no shell.
-        let watchdog = spawn_watchdog(id, &build).ok().inspect(|watchdog| descendants.ignore(id_of(watchdog)));
-        Ok(Self { id, leader, descendants, _watchdog: watchdog, reading })
+        let group_watchdog = watchdog(KILL_GROUP).process_group(id.as_raw_pid()).spawn().ok();
+        for watchdog in [&variable_watchdog, &group_watchdog].into_iter().flatten() {
+            descendants.ignore(id_of(watchdog));
+        }
+        Ok(Self { id, leader, descendants, _group_watchdog: group_watchdog, variable_watchdog, reading })
     }
 
     /// Waits for the command itself. Its children may still run.
@@ -101,6 +113,9 @@ impl ProcessGroup {
         };
         let _ = timeout(DRAIN_TIME_MAX, killed).await;
         descendants.reap(*id);
+        if let Some(watchdog) = &mut self.variable_watchdog {
+            let _ = watchdog.kill().await;
+        }
     }
 }
 
@@ -108,13 +123,9 @@ fn id_of(child: &Child) -> Pid {
     child.id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("a child has an id until it is awaited")
 }
 
-fn spawn_watchdog(group: Pid, build: &str) -> io::Result<Child> {
-    Command::new("/bin/sh")
-        .args(["-c", WATCHDOG, "watchdog", &format!("{BUILD_VARIABLE}={build}")])
-        .env_clear()
-        .process_group(group.as_raw_nonzero().get())
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
+fn watchdog(script: &str) -> Command {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", &format!("{AWAIT_END_OF_WORKER}\n{script}"), "watchdog"]).env_clear();
+    shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    shell
 }
