@@ -17,7 +17,6 @@ use std::sync::Arc;
 
 use crate::environments::state::AllEnvironments;
 use crate::forges::state::Forges;
-use crate::http::remote_server::Dialer;
 use crate::tasks::supervisor::Supervisor;
 use crate::validation::leader::webhooks::Webhook;
 
@@ -26,9 +25,8 @@ pub(crate) fn start(
     forges: &Forges,
     environments: &Arc<AllEnvironments>,
     webhooks: &[Arc<Webhook>],
-    dialer: Option<&Dialer>,
 ) {
-    let (Some(ledger), Some(dialer)) = (&forges.app.ledger, dialer) else { return };
+    let (Some(ledger), Some(dialer)) = (&forges.app.ledger, &forges.dialer) else { return };
     for announcer in announcer::announcers(forges, environments, ledger, webhooks, dialer) {
         supervisor.spawn("announcements", Arc::new(announcer), async |announcer| announcer.run().await);
     }

@@ -39,13 +39,12 @@ pub(crate) mod webhook;
 use std::sync::Arc;
 
 use self::state::{FORGES, Forges};
-use crate::http::remote_server::Dialer;
 use crate::tasks::supervisor::Supervisor;
 
 /// Starts a poller for each token, if there are a ledger and a way to other servers.
-pub(crate) fn start(forges: &Forges, supervisor: &mut Supervisor, dialer: Option<&Dialer>) {
+pub(crate) fn start(forges: &Forges, supervisor: &mut Supervisor) {
     webhook::register(forges);
-    let Forges { app, github, repositories, reports, .. } = forges;
+    let Forges { app, github, repositories, reports, dialer, .. } = forges;
     let (Some(ledger), Some(dialer)) = (&app.ledger, dialer) else { return };
     let clock = app.clock.as_wall_clock();
     let pollers = poller::pollers(ledger, &clock, repositories, github, &reports.sources, |tenant, account| {

@@ -94,9 +94,9 @@ impl Products {
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
             metrics: Arc::default(),
-            dialer: dialer.clone(),
+            dialer,
         });
-        forges::start(&forges, supervisor, dialer.as_ref());
+        forges::start(&forges, supervisor);
 
         let whereabouts = Arc::new(WhereState {
             indexes: Indexes { artifacts: Arc::clone(&projections.index), packages: Arc::clone(&packages.index) },
@@ -106,7 +106,7 @@ impl Products {
             comparisons: ComparisonsInProgress::default(),
         });
 
-        announcements::start(supervisor, &forges, &environments, &settings.webhooks, dialer.as_ref());
+        announcements::start(supervisor, &forges, &environments, &settings.webhooks);
 
         let overview = Arc::new(Overview {
             settings: settings.overview,

@@ -396,29 +396,27 @@ impl Divergence {
 
 #[derive(Default)]
 pub(super) struct Freshness {
-    /// The latest instant such that this replica is known to have all writes that any node acknowledged before it.
-    as_of: Mutex<Option<Instant>>,
-    /// The same by the node's two clocks. An age from it includes the time that the machine has slept.
-    moment: Mutex<Option<Moment>>,
+    /// The latest time such that this replica is known to have all writes that any node acknowledged before it. An age from the `Moment`
+    /// includes the time that the machine has slept.
+    as_of: Mutex<Option<(Instant, Moment)>>,
     /// When this node last acknowledged a write that another member had executed for it.
     required: Mutex<Option<Instant>>,
 }
 
 impl Freshness {
     pub(super) fn as_of(&self) -> Option<Instant> {
-        *lock(&self.as_of)
+        lock(&self.as_of).map(|(instant, _)| instant)
     }
 
     pub(super) fn age(&self, now: Moment) -> Option<Duration> {
-        lock(&self.moment).map(|moment| now.since(moment))
+        lock(&self.as_of).map(|(_, moment)| now.since(moment))
     }
 
     /// Both name the same point in time.
     pub(super) fn advance_to(&self, instant: Instant, moment: Moment) {
         let mut as_of = lock(&self.as_of);
-        if Some(instant) >= *as_of {
-            *as_of = Some(instant);
-            *lock(&self.moment) = Some(moment);
+        if as_of.is_none_or(|(before, _)| instant >= before) {
+            *as_of = Some((instant, moment));
         }
     }
 

@@ -18,7 +18,7 @@ pub(crate) struct ForgeOptions {
     pub(crate) deployments: Vec<String>,
     /// Patterns of the workflows, jobs and tasks that deploy. The records of others are ignored, unless it is empty.
     pub(crate) deployed_by: Vec<String>,
-    /// The same for those that deploy the commit of their run, whatever has started them.
+    /// The same for the jobs that deploy the commit of their run, regardless of the trigger.
     pub(crate) deploys_run_commit: Vec<String>,
     /// The environments that the comment on a pull request lists. Without any, there are no comments.
     pub(crate) comment: Vec<EnvironmentName>,

@@ -168,10 +168,10 @@ impl ChecksPoll {
         });
         let now = recorder.ledger.now();
         let is_list_complete = has_runs || finished.iter().any(|check| now.since(check.result.at) >= LISTING_LAG_MAX);
-        // A webhook may have brought the result of a run that the list still lacks.
-        let recorded = self.queue.read(|state| state.checks(&candidate.id)).await?.unwrap_or_default().results;
         let mut required = settings.checks.clone();
         for workflow in &settings.checks_if_run {
+            // A webhook may have brought the result of a run that the list still lacks.
+            let recorded = self.queue.read(|state| state.checks(&candidate.id)).await?.unwrap_or_default().results;
             let mut results = finished.iter().map(|check| &check.result).chain(&recorded);
             let has_result = results.any(|result| result.check == *workflow);
             if finished.is_empty() || has_result {

@@ -245,6 +245,7 @@ impl<'a> Recorder<'a> {
         let (target, timing) = (Target::Commit(subject), Some(timing));
         let deploy =
             environments::Command::Deploy { name: name.clone(), target, url, expected: Expected::Unsaid, timing };
+        // Each poll lists old deployments again, and a clock that is ahead must not turn them into errors.
         if !is_news(self.ledger, &self.command(self.ledger.draw_command_id(), deploy.clone().into())) {
             return Ok(());
         }

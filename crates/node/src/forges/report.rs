@@ -90,7 +90,7 @@ pub(super) const USUAL_TASK: &str = "deploy";
 pub(crate) enum Maker {
     /// A program has called the forge's API, and has named the commit itself.
     Program,
-    /// A job has named the environment. The record has the commit of the job's run, whatever the job has checked out.
+    /// A job has named the environment. The record has the commit of the job's run, even if the job checks out another commit.
     Job(Job),
     /// The same, but the forge does not say what has started the job.
     UnknownJob,

@@ -116,7 +116,7 @@ fn of_unknown_job(followed: &Followed, options: &ForgeOptions, record: &Deployme
     }
 }
 
-/// A run on a tag deploys that tag, whatever has started it.
+/// A run on a tag deploys that tag, regardless of the trigger.
 fn unless_for_a_tag(followed: &Followed, record: &Deployment, otherwise: Standing) -> Standing {
     let Some(reference) = &record.reference else { return otherwise };
     let awaits_git = !followed.is_fetched_after(record.at) && followed.can_be_fetched();
