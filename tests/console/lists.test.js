@@ -18,16 +18,16 @@ after(() => browser.close());
 
 const follow = (tab, name) => Promise.all([tab.waitForEvent("load"), tab.getByRole("link", { name }).click()]);
 
-test("a search reads on beyond the 10,000 artifacts of one request", async () => {
+test("a search by id reads on beyond the 10,000 artifacts of one request", async () => {
   await node.postMany(10_050, (number) => [`spec-${`${number}`.padStart(5, "0")}`, number % 5_020 ? "draft" : "rare"]);
   const tab = await open(browser, node, "/console/artifacts");
-  const names = () => tab.locator("main li a").allInnerTexts();
-  await shows(tab, "spec-10049", "#lately");
-  await follow(tab, "Next 100");
-  assert.deepEqual([(await names()).length, (await names())[0]], [100, "spec-00100"]);
+  const names = () => tab.locator("tbody th a").allInnerTexts();
+  await shows(tab, ["draft 10,047", "spec-10049", "100 of 10,050"]);
+  await follow(tab, "Next page");
+  assert.deepEqual([(await names()).length, (await names())[0]], [100, "spec-09949"]);
   await tab.goto(`${node.url}/console/artifacts?status=rare`);
   assert.deepEqual(await names(), ["spec-10040", "spec-05020", "spec-00000"]);
-  await tab.goto(`${node.url}/console/artifacts?search=-10049`);
+  await tab.goto(`${node.url}/console/artifacts?order=id&search=-10049`);
   assert.deepEqual(await names(), ["spec-10049"]);
   await tab.close();
 });

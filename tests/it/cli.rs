@@ -6,6 +6,7 @@ mod dev_repository;
 mod import;
 mod mirror;
 mod order;
+mod titles;
 mod tokens_and_regions;
 mod track;
 mod undelete;

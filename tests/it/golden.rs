@@ -10,6 +10,7 @@ mod ledger;
 mod packages;
 mod places;
 mod reports;
+mod titles;
 mod validation;
 
 use std::env;
@@ -129,6 +130,7 @@ fn golden_heads_and_refs() {
         tombstone: Some(stamp(0)),
         winner: Some(winner),
         refs: RefsDigest { sum: u128::MAX / 3, count: 2 },
+        ..Projection::default()
     };
     let head = v1::StoredHead { projection, sequence: 70_000 };
     let bytes = v1::encode_head(&head.projection, head.sequence);

@@ -20,7 +20,7 @@ const MAP: &[(&str, &[&str])] = &[
         &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-scm", "plimsoll-store", "plimsoll-wire"],
     ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-cli", &["plimsoll-client", "plimsoll-node", "plimsoll-scm"]),
+    ("plimsoll-cli", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     ("plimsoll-tests", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
     ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
@@ -79,7 +79,9 @@ fn the_domain_crate_has_only_pure_dependencies() {
     let section = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split("\n[").next()).unwrap();
     let names: Vec<&str> =
         section.lines().filter_map(|line| line.split(['.', ' ', '=']).next()).filter(|name| !name.is_empty()).collect();
-    assert_eq!(names, ["blake3", "thiserror", "time", "unicode-normalization", "uuid"]);
+    let pure =
+        "blake3 percent-encoding quick-xml saphyr-parser serde_json thiserror time toml unicode-normalization uuid";
+    assert_eq!(names.join(" "), pure);
 }
 
 #[test]

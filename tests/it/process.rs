@@ -114,14 +114,15 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
             }
         }
     }
-    assert_eq!(node.get("/console").status, 503);
+    assert_eq!(node.get("/console").status, 401, "it asks for a token");
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 13] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 14] = [
     "projections",
     "projection",
     "statuses",
+    "status-groups",
     "conflicts",
     "retirements",
     "activity",

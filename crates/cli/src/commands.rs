@@ -15,7 +15,7 @@ use crate::comparison::CompareArguments;
 use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
-use crate::projections::{explain, export, import, mirror, post, read, track, undelete, watch};
+use crate::projections::{explain, export, history, import, list, mirror, post, read, set, track, undelete, watch};
 use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
 use crate::whereabouts::WhereArguments;
@@ -116,18 +116,16 @@ pub(crate) async fn ask(
         DataCommand::Track(arguments) => track::track(client, arguments, printer).await,
         DataCommand::Get { artifact_id } => read::get(client, artifact_id, printer).await,
         DataCommand::Cursor(cursor) => read::cursor(client, cursor, printer).await,
-        DataCommand::History(arguments) => read::history(client, arguments, printer).await,
+        DataCommand::History(arguments) => history::history(client, arguments, printer).await,
         DataCommand::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
-        DataCommand::List { prefix, position, status, pages } => {
-            let client = &position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
-            read::list(client, prefix.as_deref().unwrap_or_default(), status.as_deref(), pages, printer).await
-        }
+        DataCommand::List(arguments) => list::list(client, arguments, printer).await,
+        DataCommand::Set(arguments) => set::set(client, arguments, printer).await,
         DataCommand::Watch { prefix, from } => {
             watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
         }
         DataCommand::Mirror(arguments) => mirror::mirror(client, arguments, &global.token(), printer).await,
-        DataCommand::Delete { artifact_id, if_match, replication } => {
-            post::delete(&client.with_ack(replication.ack), artifact_id, if_match.as_deref(), printer).await
+        DataCommand::Delete { artifact_ids, if_match, replication } => {
+            post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
         }
         DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         DataCommand::Directive(command) => directives::run(client, command, printer).await,

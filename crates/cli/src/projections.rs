@@ -3,11 +3,14 @@
 pub(crate) mod arguments;
 pub(crate) mod explain;
 pub(crate) mod export;
+pub(crate) mod history;
 pub(crate) mod import;
+pub(crate) mod list;
 pub(crate) mod mirror;
 pub(crate) mod post;
 pub(crate) mod read;
 mod retired;
+pub(crate) mod set;
 #[cfg(test)]
 mod tests;
 pub(crate) mod track;

@@ -386,9 +386,10 @@ fn artifact_id(line: &[u8]) -> Option<String> {
     serde_json::from_slice::<Named>(line).ok().map(|named| named.artifact_id)
 }
 
-/// Whether a line cannot put an old status over a newer one: it has a time, or no status.
+/// Whether a line cannot put an old status, title or URL over a newer one: it has a time, or none of them.
 fn is_safe_in_any_order(line: &[u8]) -> bool {
-    serde_json::from_slice::<NewTransition>(line).is_ok_and(|line| line.occurred_at.is_some() || line.status.is_none())
+    let Ok(line) = serde_json::from_slice::<NewTransition>(line) else { return false };
+    line.occurred_at.is_some() || (line.status.is_none() && line.title.is_none() && line.url.is_none())
 }
 
 fn check_lines(lines: &[Bytes]) -> Result<(), Cause> {

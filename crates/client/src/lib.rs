@@ -66,6 +66,7 @@ mod environments;
 mod error;
 mod events;
 mod lines;
+mod listing;
 mod packages;
 mod positions;
 mod post;
@@ -97,6 +98,7 @@ pub use endpoint_pool::{Switch, SwitchReason};
 pub use environments::Recording;
 pub use error::{Cause, ConfigError, Error, Outcome, TransportError};
 pub use events::EventQuery;
+pub use listing::{ListOrder, ListQuery};
 pub use packages::{Download, ManifestFile, PackageQuery, manifest_files};
 // For the waits of the command line; not part of the API.
 #[doc(hidden)]

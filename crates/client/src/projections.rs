@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{Method, StatusCode};
 use plimsoll_wire::http::v1::{
-    Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, ProjectionPage,
-    Readiness, RetirementPage,
+    Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, Readiness,
+    RetirementPage,
 };
 use plimsoll_wire::problem::{Kind, Problem};
 
@@ -66,7 +66,7 @@ impl PageQuery {
 }
 
 /// Larger than a page of histories in practice, where each entry may hold 256 refs.
-const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 impl Client {
     /// Reads the version of an artifact, or waits for a change.
@@ -191,36 +191,6 @@ impl Client {
         let Some(wait) = self.shared().read_your_writes else { return Ok(None) };
         let Some(written) = self.last_written(artifact_id) else { return Ok(None) };
         cursor_call(artifact_id, Some(&written.transition_id), wait).map(Some)
-    }
-
-    /// A page of all artifacts, in a stable order; with `status`, only those that have it.
-    ///
-    /// # Errors
-    /// The request was rejected, or the retries are exhausted.
-    pub async fn list(&self, status: Option<&str>, query: &PageQuery) -> Result<ProjectionPage, Error> {
-        self.list_with_prefix("", status, query).await
-    }
-
-    /// Like [`Client::list`], with only the artifacts whose ids begin with `prefix`. It costs what it returns.
-    ///
-    /// # Errors
-    /// The request was rejected, as a prefix is by earlier releases, or the retries are exhausted.
-    pub async fn list_with_prefix(
-        &self,
-        prefix: &str,
-        status: Option<&str>,
-        query: &PageQuery,
-    ) -> Result<ProjectionPage, Error> {
-        let mut path = "/projections".to_owned();
-        if !prefix.is_empty() {
-            push_query(&mut path, "prefix", prefix);
-        }
-        if let Some(status) = status {
-            push_query(&mut path, "status", status);
-        }
-        query.push_to(&mut path);
-        let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
-        self.call_json(&self.positioned(call)).await
     }
 
     /// Reads the versions of up to 1,000 artifacts.

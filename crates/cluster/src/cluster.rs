@@ -100,29 +100,32 @@ impl Cluster {
         Self::has_stored_member(projections, |entry| !entry.gone)
     }
 
-    /// Like [`Cluster::has_earlier_release`], by the roster that a store had when its node last ran in the cluster.
+    /// Like [`Cluster::has_member_before`], by the roster that a store had when its node last ran in the cluster.
     ///
     /// # Errors
     /// The stored roster cannot be read.
-    pub fn had_earlier_release(projections: &Projections) -> Result<bool, ClusterError> {
-        Self::has_stored_member(projections, earlier_releases::is_earlier)
+    pub fn had_member_before(projections: &Projections, protocol: u16) -> Result<bool, ClusterError> {
+        Self::has_stored_member(projections, |entry| earlier_releases::is_member_before(entry, protocol))
     }
 
-    fn has_stored_member(projections: &Projections, wanted: fn(&RosterEntry) -> bool) -> Result<bool, ClusterError> {
+    fn has_stored_member(
+        projections: &Projections,
+        wanted: impl Fn(&RosterEntry) -> bool,
+    ) -> Result<bool, ClusterError> {
         let Some(note) = projections.note(ROSTER_NOTE)? else { return Ok(false) };
         let kept = decode_kept(Frames::only(&note)?)?;
         Ok(!kept.has_left && kept.roster.iter().any(wanted))
     }
 
-    /// Whether a member has a release without `occurred_at`, callbacks and authors.
-    pub fn has_earlier_release(&self) -> bool {
-        earlier_releases::has_any(&self.context)
+    /// Whether a member speaks only versions of the protocol before this one.
+    pub fn has_member_before(&self, protocol: u16) -> bool {
+        earlier_releases::has_any_before(&self.context, protocol)
     }
 
-    /// The other members that have such a release.
-    pub fn earlier_releases(&self) -> Vec<NodeId> {
+    /// The other members of which that is true.
+    pub fn members_before(&self, protocol: u16) -> Vec<NodeId> {
         self.context.roster.view(|peers| {
-            let earlier = peers.iter().filter(|(_, peer)| earlier_releases::is_earlier(&peer.entry));
+            let earlier = peers.iter().filter(|(_, peer)| earlier_releases::is_member_before(&peer.entry, protocol));
             earlier.map(|(node, _)| *node).collect()
         })
     }

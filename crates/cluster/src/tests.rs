@@ -222,8 +222,9 @@ impl Member {
         // It takes none before its clock is compared.
         until("the clocks are compared", || self.projections.fence() != Some(Fence::Uncompared)).await;
         self.cluster.clock_checked().await;
-        let author = (!self.cluster.has_earlier_release()).then(|| Author::parse("ci").unwrap());
-        let post = Post { submission, expectation: Expectation::Any, author };
+        let author =
+            (!self.cluster.has_member_before(plimsoll_wire::peer::HAS_PLACES)).then(|| Author::parse("ci").unwrap());
+        let post = Post { submission, expectation: Expectation::Any, author, members_know_titles: true };
         self.projections.submit(&tenant(), post).await
     }
 

@@ -32,6 +32,8 @@ pub enum TextRule {
         /// Its byte offset.
         at: usize,
     },
+    #[error("must begin with http:// or https:// and a host, and must not contain spaces")]
+    NotWebUrl,
 }
 
 fn check_length(text: &str, max: usize) -> Result<(), TextRule> {
@@ -71,6 +73,15 @@ pub(crate) fn check_name(text: &str, max: usize) -> Result<(), TextRule> {
     }
 }
 
+/// Checks a URL that is safe as the target of a link. So `javascript:` is refused.
+fn check_web_url(text: &str, max: usize) -> Result<(), TextRule> {
+    check_plain(text, max)?;
+    let (scheme, rest) = text.split_once("://").ok_or(TextRule::NotWebUrl)?;
+    let is_web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
+    let has_host = !rest.is_empty() && !rest.starts_with(['/', '\\', '?', '#']);
+    if is_web && has_host && !text.contains(char::is_whitespace) { Ok(()) } else { Err(TextRule::NotWebUrl) }
+}
+
 text_newtype! {
     /// Names a thing tracked in git: 1 to 256 bytes of UTF-8, no control characters. It may contain `/`.
     ArtifactId, 256, check_plain
@@ -85,6 +96,16 @@ text_newtype! {
     /// The status of an artifact, in the client's own vocabulary: 1 to 64 bytes. Stored ones may have control characters, which clients may
     /// no longer send (see [`Submission`](crate::projection::Submission)).
     Status, 64, check_length
+}
+
+text_newtype! {
+    /// What people call an artifact: 1 to 256 bytes of UTF-8, no control characters.
+    Title, 256, check_plain
+}
+
+text_newtype! {
+    /// Where people read the document of an artifact: an `http` or `https` URL of at most 2,048 bytes.
+    DocumentUrl, 2048, check_web_url
 }
 
 text_newtype! {

@@ -8,6 +8,7 @@
 //! - [`skew`]: how far apart clocks are.
 //! - [`clock_history`]: which times are past for sure, though the wall clock may jump.
 //! - [`projection`]: transitions, the facts they become, and the projection folded from them.
+//! - [`documents`]: the status and the title of a text. [`tracking`]: the transitions that its history in git becomes.
 //! - [`ledger`]: totally ordered data, as commands, events, and the state folded from them.
 //! - [`history`]: the commits of a repository, and which of them contain a change.
 //! - [`whereabouts`]: how pull requests, commits and packages refer to each other.
@@ -19,6 +20,7 @@ pub mod checked_clock;
 pub mod clock;
 pub mod clock_history;
 mod digester;
+pub mod documents;
 pub mod history;
 pub mod id;
 pub mod ledger;
@@ -28,4 +30,5 @@ pub mod projection;
 pub mod skew;
 pub mod split_mix;
 pub mod timestamp;
+pub mod tracking;
 pub mod whereabouts;

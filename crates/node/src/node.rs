@@ -16,6 +16,7 @@ use plimsoll_store::directory::Directory;
 use plimsoll_store::format::FormatError;
 use plimsoll_store::options::Options;
 use plimsoll_store::projection::Projections;
+use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 use tokio::sync::watch;
 
 use crate::backup::restore_marks;
@@ -199,7 +200,8 @@ fn product_settings(
         projections: ProjectionSettings {
             ack_timeout: options.ack_timeout,
             retention: options.retention,
-            had_earlier_release: app.lacks_peer_port && Cluster::had_earlier_release(&app.projections)?,
+            had_member_without_places: app.lacks_peer_port && Cluster::had_member_before(&app.projections, HAS_PLACES)?,
+            had_member_without_titles: app.lacks_peer_port && Cluster::had_member_before(&app.projections, HAS_TITLES)?,
         },
         packages: PackageSettings {
             options: options.packages.clone(),

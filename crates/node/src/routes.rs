@@ -141,7 +141,10 @@ fn described(description: &OpenApi) -> Vec<(Method, String)> {
 /// Adds the documentation, the fallbacks, CORS and the console to the routes.
 pub(crate) fn with_console(routes: Router, app: &App, products: &Arc<Products>, origins: &CorsOrigins) -> Router {
     let console = console::router(app, products.repositories.clone(), |app| ROUTES.mount(app, products));
-    let console = requiring(console, app, &[]).method_not_allowed_fallback(middleware::method_not_allowed);
+    let kernel = app.clone();
+    let once_joined =
+        map_request(move |request: Request| std::future::ready(kernel.require_cluster().map(|()| request)));
+    let console = console.route_layer(once_joined).method_not_allowed_fallback(middleware::method_not_allowed);
     let router = routes
         .merge(docs::router(openapi_json))
         .fallback(middleware::no_such_route)

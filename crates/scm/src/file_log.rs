@@ -1,13 +1,17 @@
 //! The history of some files in a clone: which commits changed them, and how each version begins.
 //!
-//! Three calls of git answer that, however long the history is. Only commits are read, never the work tree.
+//! A few calls of git answer that, however long the history is. Only commits are read, never the work tree.
 
-use std::collections::BTreeSet;
-use std::ffi::OsString;
+mod moves;
+mod origin;
+
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+use plimsoll_domain::tracking::{BlobId, FileChange, FileCommit};
 use tokio::sync::mpsc;
 
+pub use self::origin::Origin;
 use crate::command::GitCommand;
 use crate::repository::ScmError;
 
@@ -31,6 +35,8 @@ const LOG_OPTIONS: [&str; 16] = [
     "-O/dev/null",
 ];
 
+const AS_IN_A_PARTIAL_CLONE: &str = "as in a partial clone: clone the repository without --filter";
+
 /// How far git may be ahead of the reader.
 const CHUNKS_MAX: usize = 16;
 
@@ -41,30 +47,6 @@ pub struct FileLog {
     head: String,
     is_shallow: bool,
 }
-
-/// A commit, with its changes against its first parent.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FileCommit {
-    pub id: String,
-    /// The committer's time, in seconds since 1970. It is 0 if git cannot read it.
-    pub committed_at_s: u64,
-    /// Whether a shallow clone lacks its parents. It then seems to add all of its files.
-    pub is_cut_off: bool,
-    pub changes: Vec<FileChange>,
-}
-
-/// A path that a commit has changed. A move is two changes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FileChange {
-    /// From the top of the repository, in any encoding.
-    pub path: Vec<u8>,
-    /// The new content. `None` if no regular file is there now: it is deleted, a symbolic link or a submodule.
-    pub blob: Option<BlobId>,
-}
-
-/// The id of a file's content.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct BlobId(String);
 
 impl FileLog {
     /// Finds the repository at or above `folder`, and the commit that `revision` names in it.
@@ -92,40 +74,57 @@ impl FileLog {
         self.is_shallow
     }
 
-    /// The commits that change a matching path, oldest first. Pathspecs are relative to the folder.
+    /// All commits of the line, oldest first.
+    ///
+    /// # Errors
+    /// The repository is damaged.
+    pub async fn line(&self) -> Result<Vec<String>, ScmError> {
+        let listed = self.git("rev-list").args(["--first-parent", "--reverse", &self.head, "--"]).run().await?;
+        Ok(listed.lines().map(str::to_owned).collect())
+    }
+
+    /// The commits that change a matching path, or a path that such a file was moved from, oldest first. Pathspecs are relative to the folder.
+    /// `line` is that of [`FileLog::line`].
     ///
     /// # Errors
     /// A pathspec is invalid, or the repository is damaged.
-    pub async fn commits(&self, pathspecs: &[OsString]) -> Result<Vec<FileCommit>, ScmError> {
-        let log = self.git("log").args(LOG_OPTIONS).args([&self.head, "--"]).args(pathspecs);
-        let mut output = Vec::new();
-        read(log, |chunk| output.extend_from_slice(chunk)).await?;
-        self.parse(&output).ok_or_else(|| ScmError::failed("git log: its output has an unknown form"))
+    pub async fn commits(&self, pathspecs: &[OsString], line: &[String]) -> Result<Vec<FileCommit>, ScmError> {
+        let matching = self.log(&self.head, pathspecs).await?;
+        self.with_moves(matching, line).await
     }
 
-    /// Calls `each` once for each distinct blob of `commits`, with up to `bytes_max` of its start.
+    /// Whether a pathspec matches any file of the history.
+    ///
+    /// # Errors
+    /// It is invalid.
+    pub async fn has_match(&self, pathspec: &OsStr) -> Result<bool, ScmError> {
+        let options = ["--first-parent", "--max-count=1", &self.head, "--"];
+        Ok(!self.git("rev-list").args(options).args([pathspec]).run().await?.is_empty())
+    }
+
+    /// Calls `each` for each blob, with up to `bytes_max` of its start.
     ///
     /// # Errors
     /// The repository lacks a blob.
-    pub async fn read_tops(
+    pub async fn read_tops<'a>(
         &self,
-        commits: &[FileCommit],
+        blobs: impl IntoIterator<Item = &'a BlobId>,
         bytes_max: usize,
         mut each: impl FnMut(BlobId, &[u8]),
     ) -> Result<(), ScmError> {
-        // Newest first: packs store old versions as deltas of newer ones, which are then in git's cache.
-        let changes = commits.iter().rev().flat_map(|commit| &commit.changes);
-        let mut seen = BTreeSet::new();
-        let blobs = changes.filter_map(|change| change.blob.as_ref()).filter(|blob| seen.insert(*blob));
-        let cat = self.git("cat-file").args(["--batch", "--buffer"]).input(blobs.map(|blob| &blob.0));
+        let cat = self.git("cat-file").args(["--batch", "--buffer"]).input(blobs.into_iter().map(|blob| &blob.0));
         let mut batch = Batch { bytes_max, kept: Vec::new(), state: State::Header, missing: None };
         let result = read(cat, |chunk| batch.push(chunk, &mut each)).await;
         match batch.missing {
-            Some(blob) => Err(ScmError::failed(format!(
-                "the blob {blob} is missing, as in a partial clone: clone the repository without --filter"
-            ))),
+            Some(blob) => Err(ScmError::failed(format!("the blob {blob} is missing, {AS_IN_A_PARTIAL_CLONE}"))),
             None => result,
         }
+    }
+
+    /// The commits up to `head` that change a matching path, oldest first, without moves.
+    async fn log(&self, head: &str, pathspecs: &[OsString]) -> Result<Vec<FileCommit>, ScmError> {
+        let output = read_all(self.git("log").args(LOG_OPTIONS).args([head, "--"]).args(pathspecs)).await?;
+        self.parse(&output).ok_or_else(|| ScmError::failed("git log: its output has an unknown form"))
     }
 
     fn git(&self, subcommand: &'static str) -> GitCommand {
@@ -143,19 +142,38 @@ impl FileLog {
                 old_mode if old_mode.starts_with(':') => {
                     let (mode, blob) = (words.next()?, words.nth(1)?);
                     let blob = mode.starts_with("100").then(|| BlobId(blob.to_owned()));
-                    commits.last_mut()?.changes.push(FileChange { path: fields.next()?.to_vec(), blob });
+                    let (path, is_added) = (fields.next()?.to_vec(), words.next()? == "A");
+                    commits.last_mut()?.changes.push(FileChange {
+                        path,
+                        blob,
+                        is_added,
+                        moved_from: None,
+                        is_matched: true,
+                    });
                 }
-                id => commits.push(FileCommit {
-                    id: id.to_owned(),
-                    committed_at_s: words.next()?.parse().unwrap_or(0),
-                    is_cut_off: self.is_shallow && words.next()?.is_empty(),
-                    changes: Vec::new(),
-                }),
+                id => {
+                    let committed_at_s = words.next()?.parse().unwrap_or(0);
+                    let parent = words.next().filter(|parent| !parent.is_empty()).map(str::to_owned);
+                    let is_cut_off = self.is_shallow && parent.is_none();
+                    commits.push(FileCommit {
+                        id: id.to_owned(),
+                        parent,
+                        committed_at_s,
+                        is_cut_off,
+                        changes: Vec::new(),
+                    });
+                }
             }
         }
         commits.reverse();
         Some(commits)
     }
+}
+
+async fn read_all(command: GitCommand) -> Result<Vec<u8>, ScmError> {
+    let mut output = Vec::new();
+    read(command, |chunk| output.extend_from_slice(chunk)).await?;
+    Ok(output)
 }
 
 /// Runs git, and passes on its output as bytes while it runs.

@@ -33,6 +33,7 @@ pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
 mod restored;
 mod runs;
+mod scans;
 pub(crate) mod shared;
 
 pub use anti_entropy::RangeSummary;
@@ -50,4 +51,5 @@ pub use notes::NOTE_BYTES_MAX;
 pub use pages::{ListFilter, PAGE_ROWS_MAX, Page, Summary};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
+pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, SinceKey, SinceOrder};
 pub use shared::{ConflictCounts, Progress};

@@ -39,6 +39,7 @@ mod purging;
 mod range_fingerprints;
 mod reads;
 mod replicas;
+mod titles;
 mod writes;
 
 use hooked::Hooked;
@@ -143,7 +144,12 @@ fn artifact(id: &str) -> ArtifactId {
 }
 
 fn post(draft: Draft) -> Post {
-    Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: author() }
+    Post {
+        submission: Submission::parse(draft).unwrap(),
+        expectation: Expectation::Any,
+        author: author(),
+        members_know_titles: true,
+    }
 }
 
 fn author() -> Option<Author> {

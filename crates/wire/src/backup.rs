@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
+use crate::record::is_v1;
 use crate::record::ledger::{Entry, decode_entry};
-use crate::record::v1::needs_format_5;
 
 /// The newest format. It has the layout of the first, and says that the backup has records that 0.1.3 does not know.
 pub const FORMAT: u32 = 2;
@@ -101,7 +101,7 @@ pub struct Truncated;
 
 /// The lowest format that can have a fact.
 pub fn format_of_fact(record: &[u8]) -> u32 {
-    if needs_format_5(record) { FORMAT } else { FIRST_FORMAT }
+    if is_v1(record) { FIRST_FORMAT } else { FORMAT }
 }
 
 /// The lowest format that can have an entry of the ledger's log.

@@ -22,6 +22,7 @@
 //! | 16 | the questions `time` and `echo`, and requests that members pass on |
 //! | 17 | the descriptions of merges, and objections to deployments |
 //! | 18 | a leader hands over its lead, and a seat is told that its disk was rolled back |
+//! | 19 | facts of [version 4](crate::record::v4) |
 
 pub mod blobs;
 pub mod ledger;
@@ -35,7 +36,7 @@ use thiserror::Error;
 /// The oldest version of the protocol that is spoken.
 pub const OLDEST: u16 = 4;
 
-pub const NEWEST: u16 = 18;
+pub const NEWEST: u16 = 19;
 
 /// From this version on a member takes a connection that it is lent, and knows [`v1::HelloRefusal::Full`].
 pub const LENDS: u16 = 5;
@@ -90,6 +91,9 @@ pub const TELLS_CONDITION: u16 = 18;
 
 /// From this version on nodes know the command that requires a check again.
 pub const REQUIRES_AGAIN: u16 = 18;
+
+/// From this version on nodes know the titles and URLs of artifacts.
+pub const HAS_TITLES: u16 = 19;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

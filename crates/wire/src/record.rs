@@ -10,6 +10,7 @@ pub mod ledger;
 pub mod v1;
 pub mod v2;
 pub mod v3;
+pub mod v4;
 
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;
@@ -27,7 +28,7 @@ const FORMAT_FRAMES: u8 = 2;
 /// A capacity that most records fit, so that writing one allocates once.
 const RECORD_BYTES_USUAL: usize = 384;
 
-/// The most bytes of one body: the texts of a transition's refs have 128 KiB at most, the rest less than 2 KiB.
+/// The most bytes of one body: the texts of a transition's refs have 128 KiB at most, the rest less than 4 KiB.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug, Error)]
@@ -98,13 +99,16 @@ fn decode_first<Field: DeserializeOwned>(schema: u8, value: &[u8]) -> Result<Fie
 }
 
 /// Whether a value is of version 1 of its record type; those are all bincode.
-fn is_v1(value: &[u8]) -> bool {
-    value.starts_with(&[FORMAT_BINCODE_2, 1])
+pub(crate) fn is_v1(value: &[u8]) -> bool {
+    schema_of(value) == Some(1)
 }
 
-/// Whether a value is of version 3 of its record type.
-fn is_v3(value: &[u8]) -> bool {
-    value.starts_with(&[FORMAT_BINCODE_2, v3::SCHEMA])
+/// The version of a value's record type, if its body is bincode.
+const fn schema_of(value: &[u8]) -> Option<u8> {
+    match value {
+        [FORMAT_BINCODE_2, schema, ..] => Some(*schema),
+        _ => None,
+    }
 }
 
 fn body_of(expected: u8, schema: u8, value: &[u8]) -> Result<&[u8], RecordError> {

@@ -34,12 +34,18 @@ pub(crate) struct Commit {
     pub(crate) id: String,
     pub(crate) time: UnixNanos,
     pub(crate) opens_ref: bool,
+    /// Whether it changes the title, which a transition of its own posts.
+    pub(crate) sets_title: bool,
+    /// Whether it changes the URL, which is posted with the status.
+    pub(crate) sets_url: bool,
 }
 
 /// A write. Commits are named by their ids.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
     Transition(String, Dating),
+    /// The title of a commit, with its time and without a status.
+    Title(String),
     /// Resolves the ref of a commit.
     Callback(String, CallbackForm),
     /// With the true time at which it was sent.
@@ -86,11 +92,35 @@ impl Commit {
         format!("{}-callback", self.id)
     }
 
+    pub(crate) fn title(&self) -> Option<String> {
+        self.sets_title.then(|| format!("Title of {}", self.id))
+    }
+
+    pub(crate) fn url(&self) -> Option<String> {
+        self.sets_url.then(|| format!("https://forge.example/{}", self.id))
+    }
+
+    /// The transition id of a [`Request::Title`].
+    pub(crate) fn title_id(&self) -> String {
+        format!("{}-title", self.id)
+    }
+
+    /// `None` if the commit leaves the title as it is.
+    pub(crate) fn title_transition(&self, artifact: &str) -> Option<Value> {
+        Some(json!({
+            "artifact_id": artifact, "transition_id": self.title_id(), "title": self.title()?, "produced_refs": [],
+            "occurred_at": self.time.to_text(),
+        }))
+    }
+
     pub(crate) fn transition(&self, artifact: &str, dating: Dating) -> Value {
         let pending = json!({"kind": "pending", "target_repo": "acme/web", "idempotency_key": self.id});
         let refs = Vec::from_iter(self.opens_ref.then_some(pending));
         let mut body =
             json!({"artifact_id": artifact, "transition_id": self.id, "status": self.status(), "produced_refs": refs});
+        if let Some(url) = self.url() {
+            body["url"] = url.into();
+        }
         if dating == Dating::Timed {
             body["occurred_at"] = self.time.to_text().into();
         }
@@ -141,10 +171,19 @@ pub(crate) enum Stage {
 pub(crate) struct Shown {
     pub(crate) token: String,
     pub(crate) status: String,
+    pub(crate) title: Option<String>,
+    pub(crate) url: Option<String>,
     /// Transition ids with their `occurred_at`, the latest first.
     pub(crate) history: Vec<(String, Option<UnixNanos>)>,
     /// Keys of refs, and whether they are resolved.
     pub(crate) refs: BTreeMap<String, bool>,
+}
+
+impl Shown {
+    /// Whether the history has a transition.
+    pub(crate) fn lists(&self, id: &str) -> bool {
+        self.history.iter().any(|(listed, _)| listed == id)
+    }
 }
 
 impl GitLogs {

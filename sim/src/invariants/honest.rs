@@ -34,6 +34,7 @@ pub(super) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<String> {
             let what = match request {
                 _ if may_be_ahead(run, one, problem) => continue,
                 Request::Transition(id, _) => id.clone(),
+                Request::Title(id) => format!("the title of {id}"),
                 Request::Callback(id, _) if is_open(run, log, id, one) => format!("the callback of {id}"),
                 Request::Callback(..) | Request::Retirement(_) => continue,
             };

@@ -40,7 +40,11 @@ fn missing_of(request: &Request, log: &GitLog, shown: &Shown) -> Option<String> 
     let (id, dating) = match request {
         Request::Callback(id, _) if shown.refs.get(id) != Some(&true) => return Some(format!("the callback of {id}")),
         Request::Transition(id, dating) | Request::Callback(id, CallbackForm::SameId(dating)) => (id, *dating),
-        Request::Callback(_, CallbackForm::NewId) | Request::Retirement(_) => return None,
+        // Without a status, no reader finds the artifact.
+        Request::Title(id) if !shown.history.is_empty() && !shown.lists(&log.commit(id)?.title_id()) => {
+            return Some(format!("the title of {id}"));
+        }
+        Request::Title(_) | Request::Callback(_, CallbackForm::NewId) | Request::Retirement(_) => return None,
     };
     let commit = log.commit(id)?;
     match shown.history.iter().find(|(listed, _)| listed == id) {

@@ -32,7 +32,8 @@ pub(super) fn broken_in_logs(logs: &GitLogs) -> Vec<String> {
             if !met.insert(id) {
                 broken.push(format!("n{} shows {id} twice", view.node));
             }
-            if log.commit(id).is_none() && !log.commits.iter().map(Commit::callback_id).any(|other| other == *id) {
+            let has_id = |commit: &Commit| [commit.id.clone(), commit.callback_id(), commit.title_id()].contains(id);
+            if !log.commits.iter().any(has_id) {
                 broken.push(format!("n{} shows {id}, which is not in the log of {}", view.node, log.artifact));
             }
         }

@@ -1,5 +1,5 @@
 //! The status is git's: whatever the order, the node, the repetition and the time of the posts, the latest commit gives the status, no
-//! callback changes it, and no replay undoes a retirement (*Ordered*).
+//! callback changes it, and no replay undoes a retirement (*Ordered*). The same holds for the title and the URL.
 //!
 //! The oracle is the log and the answers that the tracker got, and never a stamp. While commits are missing, the latest that a node has
 //! must win. Once the judge has replayed the log, its head must.
@@ -46,9 +46,27 @@ fn wrong_in(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<Stri
     if shown.status != status {
         return Some(format!("as {}, and git has {status}", shown.status));
     }
+    let url = due.iter().find_map(|commit| commit.url());
+    if shown.url != url {
+        return Some(format!("with the URL {:?}, and git has {url:?}", shown.url));
+    }
+    if let Some(wrong) = wrong_title(run, log, shown, stage) {
+        return Some(wrong);
+    }
     let [listed, due] =
         [listed, due].map(|commits| Vec::from_iter(commits.iter().map(|commit| commit.id.as_str())).join(" "));
     (listed != due).then(|| format!("with the history {listed}, and git has {due}"))
+}
+
+/// A title has a transition of its own, which can arrive without the status of its commit.
+fn wrong_title(run: &Run, log: &GitLog, shown: &Shown, stage: Stage) -> Option<String> {
+    let is_listed = |commit: &&Commit| shown.lists(&commit.title_id());
+    if let Some(commit) = log.commits.iter().filter(is_listed).find(|commit| must_be_hidden(run, log, commit)) {
+        return Some(format!("with the title of {}, which is from before its retirement", commit.id));
+    }
+    let is_due = |commit: &&Commit| is_listed(commit) || (stage == Stage::Replayed && !may_be_hidden(run, log, commit));
+    let title = log.commits.iter().rev().filter(is_due).find_map(Commit::title);
+    (shown.title != title).then(|| format!("with the title {:?}, and git has {title:?}", shown.title))
 }
 
 /// Whether the commit has its own time wherever it is stored: it was never posted without, or a later post has repaired that.
@@ -102,6 +120,8 @@ pub(crate) mod tests {
             id: id.into(),
             time: second(time),
             opens_ref: id == "c-1",
+            sets_title: false,
+            sets_url: false,
         });
         let post = |commit: &Commit| (Request::Transition(commit.id.clone(), Dating::Timed), tried(1, Outcome::Stands));
         let shown = Shown {
@@ -109,6 +129,7 @@ pub(crate) mod tests {
             status: "s-c-2".into(),
             history: commits.iter().rev().map(|commit| (commit.id.clone(), Some(commit.time))).collect(),
             refs: BTreeMap::from([("c-1".into(), false)]),
+            ..Shown::default()
         };
         let tries = commits.iter().map(post).collect();
         let log = GitLog { artifact: "g".into(), age: Age::Live, commits: commits.into(), tries };
@@ -134,6 +155,23 @@ pub(crate) mod tests {
         assert_eq!(broken(&sound(), &logs), [""; 0]);
         shown(&mut logs).status = "s-c-1".into();
         assert_eq!(broken(&sound(), &logs), ["n1 shows g as s-c-1, and git has s-c-2"]);
+    }
+
+    #[test]
+    fn the_title_or_the_url_of_an_earlier_commit_is_found() {
+        let mut logs = followed();
+        for commit in &mut log(&mut logs).commits {
+            (commit.sets_title, commit.sets_url) = (true, true);
+        }
+        shown(&mut logs).history.extend([("c-2-title".into(), None), ("c-1-title".into(), None)]);
+        let mut found = |title: &str, url: &str| {
+            shown(&mut logs).title = Some(format!("Title of {title}"));
+            shown(&mut logs).url = Some(format!("https://forge.example/{url}"));
+            broken(&sound(), &logs).concat()
+        };
+        assert_eq!(found("c-2", "c-2"), "");
+        assert!(found("c-1", "c-2").contains("with the title"));
+        assert!(found("c-2", "c-1").contains("with the URL"));
     }
 
     #[test]

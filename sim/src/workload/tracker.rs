@@ -1,7 +1,7 @@
 //! A tracker: an emitter that follows git logs, one artifact after another, and says when each commit was made.
 //!
 //! It delivers badly on purpose: to any node, late, out of order, twice or not at all, and for some old logs without times. Callbacks
-//! resolve refs after later commits. Then it may replay the log, and retire the artifact. Retired logs are replayed for the rest of the
+//! resolve refs after later commits, and some commits change the title or the URL. Then it may replay the log, and retire the artifact. Retired logs are replayed for the rest of the
 //! run, and so also after their purge.
 
 mod script;
@@ -122,11 +122,16 @@ impl<'a> Tracker<'a> {
             Action::Commit { number, gap, opens_ref } => {
                 let id = self.id(number);
                 if !self.clients.plan.unposted.contains(&id) {
-                    self.with_log(|log| log.commits.push(Commit { id, time: next_time(log, gap), opens_ref }));
+                    let (sets_title, sets_url) = (number % 2 == 1, number % 3 == 2);
+                    self.with_log(|log| {
+                        log.commits.push(Commit { id, time: next_time(log, gap), opens_ref, sets_title, sets_url });
+                    });
                 }
             }
             Action::Post(number, dating) => {
-                self.deliver(Request::Transition(self.id(number), dating), route).await;
+                // The title goes to another node, which may get it before it knows the artifact.
+                let title = self.send(Request::Title(self.id(number)), route.next(self.clients));
+                tokio::join!(title, self.deliver(Request::Transition(self.id(number), dating), route));
             }
             Action::CallBack(number, form) => {
                 let id = self.id(number);
@@ -141,7 +146,8 @@ impl<'a> Tracker<'a> {
             Action::Replay => {
                 let routes = std::iter::successors(Some(route), |route| Some(route.next(self.clients)));
                 let commits = self.with_log(|log| log.commits.clone()).into_iter();
-                let requests = commits.map(|commit| Request::Transition(commit.id, Dating::Timed));
+                let requests = commits
+                    .flat_map(|Commit { id, .. }| [Request::Title(id.clone()), Request::Transition(id, Dating::Timed)]);
                 self.read(route.node).await;
                 join_all(requests.zip(routes).map(|(request, route)| self.send(request, route))).await;
                 self.read(route.node).await;
@@ -163,6 +169,7 @@ impl<'a> Tracker<'a> {
         let (clients, artifact) = (self.clients, self.artifact.as_str());
         let of_commit = self.with_log(|log| match &request {
             Request::Transition(id, dating) => log.commit(id).map(|commit| commit.transition(artifact, *dating)),
+            Request::Title(id) => log.commit(id).and_then(|commit| commit.title_transition(artifact)),
             Request::Callback(id, form) => log.commit(id).map(|commit| commit.callback(artifact, *form)),
             Request::Retirement(_) => None,
         });

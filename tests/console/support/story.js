@@ -128,7 +128,7 @@ export function views({ site, red }) {
     artifact: ["/console/artifact?id=specs/watch", "approved, with acme/web#3", "the same"],
     "artifact-late": [
       "/console/artifact?id=specs/late",
-      "approved, 2 h ago in us",
+      "approved for 2 h",
       /Callback, with acme\/web#30 by ops.*2 h ago.*approved posted .* by ops.*5 h ago.*in_review/,
     ],
     "artifact-retired": [

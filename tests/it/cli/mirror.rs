@@ -125,6 +125,9 @@ fn a_file_of_an_earlier_release_gets_the_times_of_the_rows_that_it_has() {
     assert!(follow(&node.url, &file).line().is_some());
     let database = Connection::open(&file).unwrap();
     let earlier = "ALTER TABLE artifact_projections DROP COLUMN occurred_at;
+                   ALTER TABLE artifact_projections DROP COLUMN since;
+                   ALTER TABLE artifact_projections DROP COLUMN title;
+                   ALTER TABLE artifact_projections DROP COLUMN url;
                    UPDATE plimsoll_mirror SET value = '1' WHERE name = 'migrations'";
     database.execute_batch(earlier).unwrap();
     assert!(follow(&node.url, &file).line().is_some());

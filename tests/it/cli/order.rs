@@ -66,15 +66,15 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
     });
     assert_eq!(remarks, [false, true, false]);
     let history = in_words(&node, &["history", "spec"], "").answers;
-    let after_stamp: Vec<&str> = history.lines().map(|line| line.split_once("  ").unwrap().1).collect();
-    let expected = [
-        "approved          t-3  callback  1 ref  by ci".to_owned(),
-        format!("approved          t-2  occurred at {FEBRUARY}  by ci"),
-        format!("in_review         t-1  1 ref  occurred at {JANUARY}  by ci"),
+    let lines: Vec<&str> = history.lines().collect();
+    assert!(lines[0].ends_with("Z  callback          1 ref  by ci  t-3"), "{history}");
+    let earlier = [
+        "2026-02-01T00:00:00Z  approved          by ci  t-2",
+        "2026-01-01T00:00:00Z  in_review         1 ref  by ci  t-1",
     ];
-    assert_eq!(after_stamp, expected);
+    assert_eq!(lines[1..], earlier);
     let got = in_words(&node, &["get", "spec"], "").answers;
-    assert!(got.contains(&format!("t-2\nauthor      ci\noccurred    {FEBRUARY}\n")), "{got}");
+    assert!(got.contains(&format!("t-2\nauthor      ci\nsince       {FEBRUARY}\n")), "{got}");
     let explained = in_words(&node, &["explain", "spec"], "").answers;
     assert!(
         explained.contains(&format!("t-2 at {FEBRUARY} (posted at ")) && explained.contains(") by ci"),

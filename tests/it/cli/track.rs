@@ -1,5 +1,6 @@
 //! `plimsoll track`, with real git and a real node.
 
+mod documents;
 mod project;
 mod refusals;
 
@@ -31,7 +32,7 @@ fn each_change_of_a_status_is_one_transition_however_often_it_runs() {
     let first = project.track(&["adr/*.md", "--verbose"]);
     assert_eq!(
         first.json(),
-        json!({"artifacts": 2, "transitions": 3, "new": 3, "without_status": 1, "skipped": 0, "different": 0, "dry_run": false})
+        json!({"artifacts": 2, "transitions": 3, "new": 3, "titles": 2, "without_status": 1, "skipped": 0, "different": 0, "dry_run": false})
     );
     assert_eq!(remarks(&first, "without_status", "path"), ["adr/README.md"]);
     assert_eq!(project.statuses(), ["adr/1=Accepted", "adr/2=Proposed"]);
@@ -63,7 +64,7 @@ fn a_dry_run_names_the_new_transitions_and_posts_nothing() {
 }
 
 #[test]
-fn a_file_that_is_deleted_or_moved_away_is_removed_and_not_retired() {
+fn a_deleted_file_is_removed_and_not_retired_and_a_moved_one_leaves_nothing_behind() {
     let project = Project::new();
     project.write("plain.md", "No status\n");
     project.commit(&[("deleted.md", "a"), ("moved.md", "b"), ("converted.txt", "c"), ("back.md", "d")]);
@@ -73,7 +74,7 @@ fn a_file_that_is_deleted_or_moved_away_is_removed_and_not_retired() {
     project.commit(&[]);
     project.commit(&[("back.md", "d")]);
     project.track_all(&["."]);
-    assert_eq!(project.statuses(), ["back=d", "converted=c", "deleted=removed", "moved=removed", "new=b"]);
+    assert_eq!(project.statuses(), ["back=d", "converted=c", "deleted=removed", "new=b"]);
     assert_eq!(project.history("converted", "status"), ["c"]);
     assert_eq!(project.history("back", "status"), ["d", "removed", "d"]);
 }
@@ -150,9 +151,9 @@ fn bare_repositories_subfolders_and_settings_of_git_give_the_same_transitions() 
     project.git(&["mv", "docs/old.md", "docs/new.md"]);
     project.commit(&[("docs/größe.md", "final")]);
     let totals = project.track(&["docs/*.md"]).json();
-    assert_eq!((&totals["transitions"], &totals["new"]), (&json!(5), &json!(5)));
+    assert_eq!((&totals["transitions"], &totals["new"]), (&json!(3), &json!(3)));
     let mut expected = totals;
-    expected["new"] = json!(0);
+    (expected["new"], expected["titles"]) = (json!(0), json!(0));
     let bare = project.clone_with("--bare");
     assert_eq!(project.track_in(project.folder.path(), &["--repository", text(&bare), "docs/*.md"]).json(), expected);
 
@@ -169,7 +170,7 @@ fn bare_repositories_subfolders_and_settings_of_git_give_the_same_transitions() 
     };
     assert_eq!(track("*.md"), expected);
     assert_eq!(track("new.md")["transitions"], 1);
-    assert_eq!(project.statuses(), ["docs/größe=final", "docs/new=draft", "docs/old=removed"]);
+    assert_eq!(project.statuses(), ["docs/größe=final", "docs/new=draft"]);
 }
 
 #[test]
@@ -216,16 +217,15 @@ fn force_corrects_only_its_own_winners() {
 }
 
 #[test]
-fn another_field_is_a_difference_that_force_corrects() {
+fn a_run_with_another_field_replaces_the_reading_of_the_same_history() {
     let project = Project::new();
     project.write("a.md", "status: draft\nstage: alpha\n");
     project.commit(&[]);
     project.write("a.md", "status: final\nstage: alpha\n");
     project.commit(&[]);
-    project.track_all(&["a.md"]);
-    assert_eq!(remarks(&project.track(&["a.md", "--field", "Stage"]), "different", "status_in_git"), ["alpha"]);
-    for (field, expected) in [("stage", "a=alpha"), ("status", "a=final"), ("stage", "a=alpha")] {
-        project.track_all(&["a.md", "--field", field, "--force"]);
+    for (field, expected) in [("status", "a=final"), ("Stage", "a=alpha"), ("status", "a=final"), ("stage", "a=alpha")]
+    {
+        assert_eq!(project.track(&["a.md", "--field", field]).json()["different"], 0);
         assert_eq!(project.statuses(), [expected]);
     }
 }

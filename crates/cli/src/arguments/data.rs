@@ -13,7 +13,9 @@ use crate::packages::{ManifestArguments, PackagesArguments, PushArguments};
 use crate::projections::arguments::{
     CursorArguments, HistoryArguments, ImportArguments, PostArguments, UndeleteArguments,
 };
+use crate::projections::list::ListArguments;
 use crate::projections::mirror::MirrorArguments;
+use crate::projections::set::SetArguments;
 use crate::projections::track::TrackArguments;
 use crate::validation::ValidationCommand;
 use crate::whereabouts::WhereArguments;
@@ -94,8 +96,8 @@ Examples:
     /// Post the statuses of documents in git, such as ADRs, RFCs or specs
     ///
     /// Each file is an artifact, named by its path without the extension. Each commit that changes its status is a transition, with the
-    /// time of the commit. The status is the first field, heading or table row near the top that is named Status. A deleted file gets the
-    /// status removed.
+    /// time of the commit. The status is that of the front matter or the header, or else of a section Status or a table row. The title and
+    /// a link to the file are posted too. A moved file keeps its history, a deleted one gets the status removed, and templates are left out.
     ///
     /// The command keeps no state: run it at any time, also twice at once. The exit code is 1 if files were skipped.
     #[command(after_help = "\
@@ -104,13 +106,21 @@ Examples:
   146 artifacts, 305 transitions, 2 new
   $ plimsoll track --repository ../web --prefix web/ 'rfcs/*.md' 'specs/**/spec.yaml'")]
     Track(TrackArguments),
+    /// Set the status or the title of an artifact, or add a pull request to it
+    ///
+    /// Only what differs is posted. If the artifact has this status already, the time since which it has it stays.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'
+  $ plimsoll set docs/adr/0002-queue-jobs --pull-request https://github.com/acme/web/pull/7")]
+    Set(SetArguments),
     /// Post a transition: the new status of an artifact
     ///
     /// It is safe to post the same transition again, also at another node. A node recognises its `transition_id` while the artifact
     /// exists, and for at least 7 days after the artifact is retired (setting `retention_s`).
     ///
     /// The transition that happened last gives the status: by its `occurred_at`, or else by when it was first accepted. The command says
-    /// so if yours is superseded. A transition without a status is a callback, which only resolves refs.
+    /// so if yours is superseded. A transition without a status only resolves refs, or sets a title or a url.
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
@@ -154,7 +164,7 @@ Examples:
     Cursor(CursorArguments),
     /// Show the transitions of an artifact, the one that happened last first
     ///
-    /// A line begins with the time and the node of the first acceptance. It ends with `occurred_at`, if that is earlier, and the author.
+    /// A line has the time at which the transition happened, its status or title, its author and its id, cut to 100 columns. JSON has all fields.
     #[command(after_help = "\
 Examples:
   $ plimsoll history spec-login-flow --limit 10
@@ -172,26 +182,16 @@ Example:
         #[arg(value_name = "ARTIFACT_ID")]
         artifact_id: String,
     },
-    /// List artifacts with their statuses
+    /// List artifacts with their statuses and titles
+    ///
+    /// The columns are the status, the time since which the artifact has it, the id and the title. Only a terminal gets a header.
     #[command(after_help = "\
 Examples:
-  $ plimsoll list --status in_review
-  $ plimsoll list --prefix docs/decisions/
+  $ plimsoll list --group 'in review' --sort since
+  $ plimsoll list --search queue
+  $ plimsoll list --prefix docs/decisions/ --count
   $ plimsoll --output json list --all | jq -r .artifact_id")]
-    List {
-        /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
-        #[arg(long, value_name = "TEXT")]
-        prefix: Option<String>,
-        /// List at least what the change feed had at this position, which `watch` prints when it begins. The two together miss nothing.
-        #[arg(long, value_name = "POSITION")]
-        position: Option<String>,
-        /// Only artifacts with this status.
-        #[arg(long)]
-        status: Option<String>,
-        /// Which part of them.
-        #[command(flatten)]
-        pages: PageArguments,
-    },
+    List(ListArguments),
     /// Follow changes as they happen
     ///
     /// Each change is one line: its position, the artifact, and its version and status, or "retired". After a lost connection the command
@@ -220,7 +220,7 @@ Examples:
   $ plimsoll mirror --sqlite projections.db --once && smugglr push
   $ plimsoll mirror --migration > migrations/0001_plimsoll.sql")]
     Mirror(MirrorArguments),
-    /// Retire an artifact
+    /// Retire artifacts
     ///
     /// `plimsoll undelete` takes this back, until the transitions are purged. A later transition also brings the artifact back, without its
     /// refs. If the response is lost, the command does not try again, because that could retire a newer status: look at the artifact first.
@@ -230,9 +230,9 @@ Examples:
   $ plimsoll delete spec-login-flow --if-match \"$VERSION\"
   $ plimsoll delete spec-login-flow --ack regions=2")]
     Delete {
-        /// The artifact.
-        #[arg(value_name = "ARTIFACT_ID")]
-        artifact_id: String,
+        /// The artifacts. The command stops at the first that it cannot retire.
+        #[arg(value_name = "ARTIFACT_ID", required = true)]
+        artifact_ids: Vec<String>,
         /// Retire the artifact only if it still has this version on the node. This makes a retry safe.
         #[arg(long, value_name = "VERSION")]
         if_match: Option<String>,

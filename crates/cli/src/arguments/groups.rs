@@ -17,8 +17,8 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     (
         "Statuses",
         &[
-            "track", "post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete", "import",
-            "mirror",
+            "track", "set", "post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete",
+            "import", "mirror",
         ],
     ),
     ("Directives", &["directive"]),

@@ -1,6 +1,7 @@
 //! The demo: shows requests and responses, with real clients and real nodes.
 
 mod backport;
+mod documents;
 mod late_post;
 mod ledger;
 mod package;
@@ -17,7 +18,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use plimsoll_client::wire::http::v1::{PostTransition, ProducedRef};
+use plimsoll_client::wire::http::v1::{NewTransition, PostTransition, ProducedRef};
 use plimsoll_client::{CursorQuery, CursorState, PostOptions, Posted};
 use serde_json::{Value, json};
 
@@ -129,13 +130,14 @@ impl<'a> Stage<'a> {
     }
 
     async fn import(&mut self) -> Result<(), Failure> {
-        let parts = parts(TRACE, self.sites.len())?;
+        let parts = parts(&documents::dated(TRACE)?, self.sites.len())?;
         let posts = self.sites.iter().zip(&parts).map(|(site, lines)| site.client.post_batch(lines));
         let mut statuses = Vec::new();
         for posted in join_all(posts).await {
             let answers = posted.map_err(|failure| Failure::request("import the trace")(failure.error))?;
             statuses.extend(answers.iter().map(|answer| answer.status));
         }
+        documents::post(&self.first().client, TRACE).await?;
         let with = |status: u16| statuses.iter().filter(|with| **with == status).count();
         let (accepted, repeated) = (with(201), with(200));
         let counts = json!({"accepted": accepted, "repeated": repeated});
@@ -305,14 +307,14 @@ async fn cursor(site: &Site, query: &CursorQuery) -> Result<Option<Value>, Failu
 
 /// The lines of a trace in `count` parts. Those of one artifact stay in one part, in their order: of two transitions the later decides the
 /// status, and a ref is opened before it is resolved.
-fn parts(trace: &'static str, count: usize) -> Result<Vec<Vec<Bytes>>, Failure> {
+fn parts(trace: &str, count: usize) -> Result<Vec<Vec<Bytes>>, Failure> {
     let mut parts = vec![Vec::new(); count];
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     for line in trace.lines() {
-        let transition: PostTransition = serde_json::from_str(line).context("the trace holds a line that is none")?;
+        let transition: NewTransition = serde_json::from_str(line).context("the trace holds a line that is none")?;
         let next = places.len() % count;
         let place = *places.entry(transition.artifact_id).or_insert(next);
-        parts[place].push(Bytes::from_static(line.as_bytes()));
+        parts[place].push(Bytes::copy_from_slice(line.as_bytes()));
     }
     Ok(parts)
 }

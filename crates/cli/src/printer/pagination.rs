@@ -14,6 +14,8 @@ pub(crate) enum Layout<Item, const COLUMNS: usize> {
     Lines(fn(&Item) -> String),
     /// A table with this header, after the last page.
     Table([&'static str; COLUMNS], fn(&Item) -> [String; COLUMNS]),
+    /// The same without a header.
+    Rows(fn(&Item) -> [String; COLUMNS]),
 }
 
 /// The items of all pages. `fetch` returns the items of a page and its `next`.
@@ -52,8 +54,8 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
         for item in &items {
             match layout {
                 Layout::Lines(line) => printer.answer(item, || line(item))?,
-                Layout::Table(_, row) if printer.format() == Format::Text => rows.push(row(item)),
-                Layout::Table(..) => printer.answer(item, String::new)?,
+                Layout::Table(_, row) | Layout::Rows(row) if printer.format() == Format::Text => rows.push(row(item)),
+                Layout::Table(..) | Layout::Rows(_) => printer.answer(item, String::new)?,
             }
         }
         query.page = next;
@@ -62,7 +64,10 @@ pub(crate) async fn print_pages<Page: Serialize, Item: Serialize, const COLUMNS:
         }
     }
     if let (Layout::Table(header, _), Format::Text) = (layout, printer.format()) {
-        printer.answer(&(), || Lines::of(&table(std::iter::once(header.map(str::to_owned)).chain(rows))))?;
+        rows.insert(0, header.map(str::to_owned));
+    }
+    if !rows.is_empty() {
+        printer.answer(&(), || Lines::of(&table(rows)))?;
     }
     if let Some(next) = query.page {
         printer.flush()?;

@@ -35,7 +35,9 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
 /// `life` is `None` after the purge.
 fn print_retired(retirement: &Retirement, life: Option<&Life>, printer: &mut Printer) -> Result<(), Failure> {
     let artifact_id = &retirement.artifact_id;
-    let last = life.map(|life| json!({"status": life.status, "status_by": life.status_by, "produced_refs": life.refs}));
+    let last = life.map(|Life { status, status_by, title, url, refs, .. }| {
+        json!({"status": status, "status_by": status_by, "title": title, "url": url, "produced_refs": refs})
+    });
     printer.answer(&json!({"retirement": retirement, "last": last}), || {
         let mut lines = vec![format!("artifact  {artifact_id}"), format!("retired   {}", when_and_who(retirement))];
         match life {
@@ -58,6 +60,12 @@ fn text(explanation: &Explanation, conflicts: &Conflicts) -> Lines {
         format!("status    {}", explanation.status),
         format!("          from {}, the transition that happened last", who(&explanation.status_by)),
     ];
+    let Explanation { title, title_by, url, url_by, .. } = explanation;
+    for (name, value, by) in [("title", title, title_by), ("link", url, url_by)] {
+        if let (Some(value), Some(by)) = (value, by) {
+            lines.extend([format!("{name:<8}  {value}"), format!("          from {}", who(by))]);
+        }
+    }
     explanation.produced_refs.iter().for_each(|explained| lines.extend(ref_lines(explained)));
     if !conflicts.items.is_empty() {
         lines.push(String::new());
@@ -158,6 +166,10 @@ mod tests {
             committed_version: "v".to_owned(),
             status: "approved".to_owned(),
             status_by: said("t-2"),
+            title: Some("Queues".to_owned()),
+            title_by: Some(said("t-3")),
+            url: None,
+            url_by: None,
             produced_refs: vec![ExplainedRef { stands: resolved(7), by: said("t-2"), why: "later".to_owned() }],
             members: vec![
                 member("us", Some("v"), Some(true)),
@@ -174,6 +186,7 @@ mod tests {
         let text = text(&explanation, &Conflicts { items: vec![lost] }).to_string();
         for part in [
             "status    approved\n          from t-2 at stamp-t-2",
+            "title     Queues\n          from t-3",
             "the later of two resolutions counts",
             "discarded: acme/web k #6 u/6, from t-1",
             "in us: the same version",

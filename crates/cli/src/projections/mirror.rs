@@ -293,7 +293,7 @@ impl Source {
     async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
         let reading = stream::iter(artifacts).map(|artifact| async move {
             let state = match self.client.projection(&artifact).await {
-                Ok(projection) => State::Projected(projection),
+                Ok(projection) => State::Projected(Box::new(projection)),
                 Err(error) if error.kind() == Some(Kind::NotProjected) => match error.retired_version() {
                     None if self.may_lag => State::Unknown,
                     version => State::Retired(version.map(str::to_owned)),

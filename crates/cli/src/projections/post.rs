@@ -66,15 +66,21 @@ fn parse(text: &[u8]) -> Result<NewTransition, Problem> {
 
 pub(crate) async fn delete(
     client: &Client,
-    artifact_id: &str,
+    artifact_ids: &[String],
     if_match: Option<&str>,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    client.delete(artifact_id, if_match).await.map_err(|error| {
-        let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
-        Failure::Request { tried: format!("retire {artifact_id:?}"), error: Box::new(error), hint }
-    })?;
-    printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))
+    if if_match.is_some() && artifact_ids.len() > 1 {
+        return Err(Failure::Config { detail: "--if-match needs a single artifact".to_owned() });
+    }
+    for artifact_id in artifact_ids {
+        client.delete(artifact_id, if_match).await.map_err(|error| {
+            let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
+            Failure::Request { tried: format!("retire {artifact_id:?}"), error: Box::new(error), hint }
+        })?;
+        printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("retired {artifact_id}"))?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

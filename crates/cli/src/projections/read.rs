@@ -1,16 +1,14 @@
-//! `plimsoll get`, `cursor`, `history` and `list`.
+//! `plimsoll get` and `cursor`.
 
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::{HistoryEntry, ProducedRef, Projection, ProjectionSummary};
+use plimsoll_client::wire::http::v1::{ProducedRef, Projection};
 use plimsoll_client::{Client, CursorQuery, CursorState, PageQuery};
 use serde_json::json;
 
-use super::arguments::{CursorArguments, HistoryArguments};
-use super::retired::{self, count_refs, when_and_who};
+use super::arguments::CursorArguments;
+use super::retired;
 use crate::failure::Failure;
-use crate::options::PageArguments;
-use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::{Format, Lines, Printer};
 
 /// How far `get` looks for the author of the status: only callbacks precede that transition in the history.
@@ -52,67 +50,15 @@ pub(crate) async fn cursor(client: &Client, arguments: &CursorArguments, printer
     }
 }
 
-pub(crate) async fn history(
-    client: &Client,
-    arguments: &HistoryArguments,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    let HistoryArguments { artifact_id, pages, .. } = arguments;
-    let notices = printer.notices();
-    let fetch = async |query: &PageQuery| {
-        let page = match arguments.retired {
-            true => client.history_even_if_retired(artifact_id, query).await,
-            false => client.history(artifact_id, query).await,
-        };
-        let tried = format!("read the history of {artifact_id:?}");
-        let page = match page {
-            Ok(page) => page,
-            Err(error) => return Err(retired::failure(client, artifact_id, tried, error).await),
-        };
-        if let Some(retirement) = page.retirement.as_ref().filter(|_| query.page == pages.page) {
-            let purged = if page.items.is_empty() { ", and its transitions are purged" } else { "" };
-            notices.remark(format!("{artifact_id} was retired {}{purged}.", when_and_who(retirement)));
-        }
-        Ok(page)
-    };
-    print_pages(pages, fetch, |page| (page.items, page.next), Layout::<_, 0>::Lines(history_line), printer).await
-}
-
-pub(crate) async fn list(
-    client: &Client,
-    prefix: &str,
-    status: Option<&str>,
-    pages: &PageArguments,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    let fetch = async |query: &_| {
-        client.list_with_prefix(prefix, status, query).await.map_err(Failure::request("list the artifacts"))
-    };
-    print_pages(pages, fetch, |page| (page.items, page.next), Layout::<_, 0>::Lines(summary_line), printer).await
-}
-
-fn summary_line(summary: &ProjectionSummary) -> String {
-    format!("{}  {:<16}  {}", summary.updated_at, summary.status, summary.artifact_id)
-}
-
-fn history_line(entry: &HistoryEntry) -> String {
-    let notes = [
-        entry.callback.then(|| "callback".to_owned()),
-        (!entry.produced_refs.is_empty()).then(|| count_refs(entry.produced_refs.len())),
-        entry.occurred_at.as_ref().map(|time| format!("occurred at {time}")),
-        entry.author.as_ref().map(|author| format!("by {author}")),
-    ];
-    let columns = format!("{}  {:<16}  {}", entry.stamp, entry.status, entry.transition_id);
-    notes.into_iter().flatten().fold(columns, |line, note| format!("{line}  {note}"))
-}
-
 fn projection_text(projection: &Projection, author: Option<&String>) -> Lines {
     let fields = [
         ("artifact", Some(&projection.artifact_id)),
+        ("title", projection.title.as_ref()),
+        ("link", projection.url.as_ref()),
         ("status", Some(&projection.status)),
         ("transition", Some(&projection.transition_id)),
         ("author", author),
-        ("occurred", projection.occurred_at.as_ref()),
+        ("since", projection.since.as_ref().or(projection.occurred_at.as_ref())),
         ("version", Some(&projection.committed_version)),
         ("updated", Some(&projection.updated_at)),
     ];

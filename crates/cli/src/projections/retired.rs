@@ -23,11 +23,13 @@ pub(super) enum State {
     Purged(Retirement),
 }
 
-/// The status and the refs that a retirement hides.
+/// The status, the title, the URL and the refs that a retirement hides.
 pub(super) struct Life {
     pub(super) retirement: Retirement,
     pub(super) status: String,
     pub(super) status_by: Said,
+    pub(super) title: Option<String>,
+    pub(super) url: Option<String>,
     /// One for each key, sorted by key.
     pub(super) refs: Vec<ProducedRef>,
 }
@@ -62,6 +64,8 @@ impl State {
 struct Fold {
     retirement: Retirement,
     winner: Option<(String, Said)>,
+    title: Option<String>,
+    url: Option<String>,
     /// By repository and key: the ref, and the stamp of its resolution.
     refs: BTreeMap<(String, String), (ProducedRef, Option<String>)>,
     /// Whether a transition was accepted before the retirement. The purge leaves those that arrived after it, which are not the whole.
@@ -70,12 +74,15 @@ struct Fold {
 
 impl Fold {
     const fn new(retirement: Retirement) -> Self {
-        Self { retirement, winner: None, refs: BTreeMap::new(), is_whole: false }
+        Self { retirement, winner: None, title: None, url: None, refs: BTreeMap::new(), is_whole: false }
     }
 
     /// Entries come in the order of the history.
     fn add(&mut self, entry: HistoryEntry) {
-        let HistoryEntry { transition_id, status, produced_refs, stamp, occurred_at, author, callback } = entry;
+        let HistoryEntry { transition_id, status, title, url, produced_refs, stamp, occurred_at, author, callback } =
+            entry;
+        self.title = self.title.take().or(title);
+        self.url = self.url.take().or(url);
         self.is_whole |= stamp < self.retirement.stamp;
         for produced in produced_refs {
             let (target_repo, idempotency_key) = key_of(&produced);
@@ -91,10 +98,10 @@ impl Fold {
     }
 
     fn finish(self) -> State {
-        let Self { retirement, winner, refs, is_whole } = self;
+        let Self { retirement, winner, title, url, refs, is_whole } = self;
         let Some((status, status_by)) = winner.filter(|_| is_whole) else { return State::Purged(retirement) };
         let refs = refs.into_values().map(|(produced, _)| produced).collect();
-        State::Retired(Life { retirement, status, status_by, refs })
+        State::Retired(Life { retirement, status, status_by, title, url, refs })
     }
 }
 
@@ -159,6 +166,8 @@ mod tests {
             let [transition_id, status, stamp] = [*stamp; 3].map(str::to_owned);
             let (produced_refs, occurred_at, author) = (vec![produced.clone()], None, None);
             fold.add(HistoryEntry {
+                title: None,
+                url: None,
                 transition_id,
                 status,
                 produced_refs,

@@ -59,7 +59,7 @@ async fn not_found_is_printed_as_escaped_text_or_as_a_problem_document() {
 async fn a_list_shows_a_page_or_all_of_them() {
     let node = FakeNode::new();
     let run = node.run(&["list"]).await;
-    assert_eq!(run.answers, "u  s                 a\n");
+    assert_eq!(run.answers, "s  u  a\n");
     assert!(run.remarks.contains("--page p2"));
     let run = node.run(&["list", "--all"]).await;
     assert_eq!((run.answers.lines().count(), run.remarks.as_str()), (1, ""));
@@ -73,7 +73,7 @@ async fn a_list_shows_a_page_or_all_of_them() {
 async fn a_status_cannot_make_a_row_nor_steer_the_terminal() {
     let node = FakeNode::new();
     let odd = ["list", "--status", "odd"];
-    assert_eq!(node.run(&odd).await.answers, "u  odd\\nu  merged  b\\u{85}\\u{202e}  a\n");
+    assert_eq!(node.run(&odd).await.answers, "odd\\nu  merged  b\\u{85}\\u{202e}  u  a\n");
     let json = node.run(&[&odd[..], &["--output", "json"]].concat()).await.answers;
     assert!(!json.contains(['\u{85}', '\u{202e}']), "{json}");
     let status = &serde_json::from_str::<Value>(&json).unwrap()["items"][0]["status"];

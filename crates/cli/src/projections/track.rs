@@ -1,17 +1,10 @@
 //! `plimsoll track`: an emitter for documents in git, on the public API.
 //!
-//! It keeps no state. Each run derives all transitions from the history, with ids and times that every run derives alike, and posts them
-//! again. The node recognises the repeats and orders by time, so runs may come in any order, or at once.
-//!
-//! [`document`] finds the status in a text, [`timeline`] the changes of each artifact, and [`plan`] the transitions for them. These are
-//! pure. [`store`] asks the node, and [`report`] tells the user.
+//! The rules are in [`plimsoll_domain::tracking`]. Here, [`repository`] reads git, [`store`] asks the node, and [`report`] tells the user.
 
-mod document;
-mod markup;
-mod plan;
 mod report;
+mod repository;
 mod store;
-mod timeline;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -19,18 +12,16 @@ use std::path::PathBuf;
 
 use clap::Args;
 use plimsoll_client::Client;
-use plimsoll_node::platform::system_time;
-use plimsoll_scm::{FileLog, ScmError};
+use plimsoll_domain::documents::Field;
+use plimsoll_domain::tracking::{self, Difference, Force, Links, StatusTransition, Stored, Timeline};
 
-use self::document::{Field, TOP_BYTES};
-use self::plan::{Difference, Remedy, Stored, Transition};
 use self::report::{Report, Totals};
-use self::store::Store;
-use self::timeline::{Timeline, Timelines};
+use self::repository::Repository;
+use self::store::{Store, TitlesPosted};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::options::AckArguments;
-use crate::printer::{Printer, shell_word};
+use crate::printer::Printer;
 
 #[derive(Debug, Args)]
 pub(crate) struct TrackArguments {
@@ -40,16 +31,19 @@ pub(crate) struct TrackArguments {
     /// A folder of a clone, or a bare repository. Pathspecs are relative to it.
     #[arg(long, default_value = ".", value_name = "PATH")]
     repository: PathBuf,
-    /// The branch, tag or commit whose first-parent line is read.
-    #[arg(long, default_value = "HEAD", value_name = "NAME")]
-    branch: String,
+    /// The branch, tag or commit whose first-parent line is read. The default is HEAD.
+    #[arg(long, value_name = "NAME")]
+    branch: Option<String>,
     /// What each artifact id begins with, such as web/.
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
-    /// The name of the field, heading or table row that has the status.
-    #[arg(long, default_value = "status", value_name = "NAME", value_parser = Field::parse)]
-    field: Field,
-    /// Correct artifacts that have another status from an earlier run, as after a force push.
+    /// The name of the field, heading or table row that has the status. The default is status, or state or stage if more documents have that.
+    #[arg(long, value_name = "NAME", value_parser = Field::parse)]
+    field: Option<Field>,
+    /// Where people read a file, such as `https://git.example/web/src/{path}`. The default is its page at the forge of the clone's remote.
+    #[arg(long, value_name = "URL", value_parser = Links::parse)]
+    link: Option<Links>,
+    /// Correct what an earlier run has posted from another history or remote, as after a force push.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -64,58 +58,34 @@ pub(crate) struct TrackArguments {
 
 pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut report = Report::begin(arguments, printer);
-    let Timelines { artifacts, without_status, skipped } = read(arguments, &mut report).await?;
-    report.files(&without_status, &skipped);
+    let repository = Repository::read(arguments, &mut report).await?;
+    let timelines = &repository.timelines;
+    report.files(timelines);
     let client = &client.with_ack(arguments.replication.ack);
     let store = Store { client, progress: report.progress() };
-    let is_read_first = |timeline: &&Timeline| arguments.dry_run || timeline.is_shallow;
-    let stored = store.read(artifacts.iter().filter(is_read_first).map(|timeline| timeline.artifact.as_str())).await?;
-    let mut run = Run { arguments, store, stored, report, new: 0 };
-    run.confirm_stored().await?;
-    let unsettled = run.post_history(&artifacts).await?;
-    let differences = run.settle(&unsettled).await?;
+    let mut run = Run { arguments, repository: &repository, store, stored: BTreeMap::new(), report, new: 0 };
+    run.post_history().await?;
+    run.read_back().await?;
+    let differences = run.settle().await?;
+    let titles = run.post_titles().await?;
+    run.name_leftovers();
+    let documents = || timelines.artifacts.iter().filter(|timeline| !timeline.is_former_name);
     let totals = Totals {
-        artifacts: artifacts.len(),
-        transitions: artifacts.iter().map(|timeline| timeline.changes.len()).sum(),
+        artifacts: documents().count(),
+        transitions: documents().map(Timeline::count_changes).sum(),
         new: run.new,
-        without_status: without_status.len(),
-        skipped: skipped.len(),
+        titles,
+        without_status: timelines.without_status.len() + timelines.lost_status.len(),
+        skipped: timelines.skipped.len(),
         different: differences.len(),
     };
     run.report.conclude(&differences, &totals)?;
-    if skipped.is_empty() { Ok(()) } else { Err(Failure::Lines(Exit::Other)) }
-}
-
-async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Timelines, Failure> {
-    let TrackArguments { repository, pathspecs, branch, field, prefix, .. } = arguments;
-    let cannot = |error: ScmError| Failure::Config {
-        detail: format!("cannot read the repository at {:?}: {error}", repository.display().to_string()),
-    };
-    let progress = report.progress();
-    progress.begin("reading the log", 0);
-    let log = FileLog::open(repository, branch).await.map_err(cannot)?;
-    if log.is_shallow() {
-        report.shallow();
-    }
-    let commits = log.commits(pathspecs).await.map_err(cannot)?;
-    let versions = commits.iter().flat_map(|commit| &commit.changes).filter(|change| change.blob.is_some()).count();
-    if versions == 0 {
-        let pathspecs: Vec<String> = pathspecs.iter().map(|pathspec| shell_word(&pathspec.to_string_lossy())).collect();
-        let detail = format!("no file in the history of {branch} matches {}", pathspecs.join(" "));
-        return Err(Failure::Missing { detail });
-    }
-    progress.begin("reading files", versions);
-    let mut statuses = BTreeMap::new();
-    let reading = log.read_tops(&commits, TOP_BYTES, |blob, top| {
-        statuses.extend(document::status(top, field).map(|status| (blob, status)));
-        progress.advance(1);
-    });
-    reading.await.map_err(cannot)?;
-    Ok(Timelines::of(&commits, &statuses, prefix.as_deref().unwrap_or_default(), system_time()))
+    if timelines.skipped.is_empty() { Ok(()) } else { Err(Failure::Lines(Exit::Other)) }
 }
 
 struct Run<'a> {
     arguments: &'a TrackArguments,
+    repository: &'a Repository,
     store: Store<'a>,
     /// What was read from the node, by artifact. A dry run adds its transitions here instead of posting them.
     stored: BTreeMap<String, Stored>,
@@ -123,68 +93,121 @@ struct Run<'a> {
     new: usize,
 }
 
-impl Run<'_> {
-    /// Returns the artifacts that may have another status than their file now.
-    async fn post_history<'a>(&mut self, artifacts: &'a [Timeline]) -> Result<Vec<&'a Timeline>, Failure> {
-        let plan = |timeline: &Timeline| plan::transitions(timeline, self.stored.get(&timeline.artifact));
-        let transitions: Vec<Transition> = artifacts.iter().flat_map(plan).collect();
-        let mut statuses = self.post(&transitions).await?;
-        for (artifact, stored) in &self.stored {
-            if let Some(winner) = stored.winner() {
-                statuses.entry(artifact.clone()).or_insert_with(|| Some(winner.status.clone()));
-            }
-        }
-        let is_settled = |timeline: &Timeline| {
-            statuses.get(&timeline.artifact).and_then(Option::as_deref) == Some(timeline.status())
+impl<'a> Run<'a> {
+    fn timelines(&self) -> &'a [Timeline] {
+        &self.repository.timelines.artifacts
+    }
+
+    const fn force(&self) -> Force {
+        if self.arguments.force { Force::Yes } else { Force::No }
+    }
+
+    /// The timelines and the templates.
+    fn all_ids(&self) -> Vec<&'a str> {
+        let templates = self.repository.timelines.templates.iter();
+        self.timelines().iter().map(|timeline| &timeline.artifact).chain(templates).map(String::as_str).collect()
+    }
+
+    async fn post_history(&mut self) -> Result<(), Failure> {
+        let read_first = if self.arguments.dry_run {
+            self.all_ids()
+        } else {
+            let dependent = self.timelines().iter().filter(|timeline| timeline.depends_on_store());
+            dependent.map(|timeline| timeline.artifact.as_str()).collect()
         };
-        Ok(artifacts.iter().filter(|timeline| !is_settled(timeline)).collect())
+        self.stored = self.store.read(read_first).await?;
+        let plan = |timeline: &Timeline| tracking::transitions(timeline, self.stored.get(&timeline.artifact));
+        let transitions: Vec<StatusTransition> = self.timelines().iter().flat_map(plan).collect();
+        self.post(&transitions).await
+    }
+
+    /// Reads what the node has after the posts.
+    async fn read_back(&mut self) -> Result<(), Failure> {
+        if !self.arguments.dry_run {
+            self.stored = self.store.read(self.all_ids()).await?;
+            self.confirm_stored().await?;
+        }
+        let links = self.repository.links.as_ref();
+        let needs_more =
+            |timeline: &&Timeline| tracking::needs_hidden_history(timeline, &self.stored[&timeline.artifact], links);
+        let ids = self.timelines().iter().filter(needs_more).map(|timeline| timeline.artifact.as_str()).collect();
+        for (artifact, retired) in self.store.read_retirements(ids).await? {
+            self.stored.entry(artifact).or_default().retired = retired;
+        }
+        Ok(())
     }
 
     /// Corrects the artifacts that this run may correct, and returns the others that differ from their files.
-    async fn settle(&mut self, artifacts: &[&Timeline]) -> Result<Vec<Difference>, Failure> {
-        if !self.arguments.dry_run {
-            self.stored = self.store.read(artifacts.iter().map(|timeline| timeline.artifact.as_str())).await?;
-            self.confirm_stored().await?;
-        }
+    async fn settle(&mut self) -> Result<Vec<Difference>, Failure> {
         let (mut corrections, mut differences) = (Vec::new(), Vec::new());
-        for timeline in artifacts {
-            let Some(difference) = plan::difference(timeline, &self.stored[&timeline.artifact]) else { continue };
-            match difference.remedy {
-                Remedy::Reorder(correction) => corrections.push(correction),
-                Remedy::Force(correction) if self.arguments.force => corrections.push(correction),
-                _ => differences.push(difference),
-            }
+        for timeline in self.timelines() {
+            let stored = &self.stored[&timeline.artifact];
+            let settlement = tracking::settle(timeline, stored, &self.repository.line, self.force());
+            corrections.extend(settlement.corrections);
+            differences.extend(settlement.difference);
         }
         self.post(&corrections).await?;
         Ok(differences)
     }
 
-    /// With `--ack`, repeats the transitions of earlier runs that were read from the node, which then waits for their replicas. The plan
-    /// leaves out corrections and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
-    async fn confirm_stored(&self) -> Result<(), Failure> {
-        if self.arguments.replication.ack.is_none() || self.arguments.dry_run {
-            return Ok(());
+    /// Returns how many artifacts have got a new title or URL.
+    async fn post_titles(&mut self) -> Result<usize, Failure> {
+        let Repository { line, links, .. } = self.repository;
+        let plan = |timeline: &Timeline| {
+            tracking::metadata_transition(
+                timeline,
+                &self.stored[&timeline.artifact],
+                line,
+                links.as_ref(),
+                self.force(),
+            )
+        };
+        let transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
+        if !self.arguments.dry_run && self.store.post_titles(&transitions).await? == TitlesPosted::NotBeforeUpgrade {
+            self.report.titles_await_upgrade();
+            return Ok(0);
         }
-        let transitions: Vec<Transition> = self.stored.values().flat_map(Stored::own_transitions).cloned().collect();
-        self.store.post(&transitions).await.map(drop)
+        for transition in &transitions {
+            self.report.new_title(transition);
+        }
+        Ok(transitions.len())
     }
 
-    /// Returns the status of each artifact that was posted to, or `None` if its last transition here does not give it.
-    async fn post(&mut self, transitions: &[Transition]) -> Result<BTreeMap<String, Option<String>>, Failure> {
-        let answers = if self.arguments.dry_run {
-            let pretend = |one: &Transition| self.stored.entry(one.artifact.clone()).or_default().accept(one);
-            transitions.iter().map(pretend).collect()
-        } else {
-            self.store.post(transitions).await?
-        };
-        let mut statuses = BTreeMap::new();
-        for (transition, answer) in transitions.iter().zip(answers) {
-            if answer.is_new {
-                self.new += 1;
-                self.report.new_transition(transition);
-            }
-            statuses.insert(transition.artifact.clone(), (!answer.is_superseded).then(|| transition.status.clone()));
+    /// Names the templates and the former names of moved files that are artifacts in the store.
+    fn name_leftovers(&mut self) {
+        let former_names = self.timelines().iter().filter(|timeline| timeline.is_former_name && timeline.is_gone());
+        let former_names = former_names.map(|timeline| &timeline.artifact).filter(|id| self.stored[*id].is_removed());
+        let templates = self.repository.timelines.templates.iter().filter(|id| self.stored[*id].is_tracked());
+        self.report.leftovers(&templates.chain(former_names).collect::<Vec<_>>());
+    }
+
+    /// With `--ack`, repeats the transitions of earlier runs, and the node then waits for their replicas. The plan leaves out corrections,
+    /// titles, and what a shallow clone finds stored, although an earlier run may have got no acknowledgement for them.
+    async fn confirm_stored(&self) -> Result<(), Failure> {
+        if self.arguments.replication.ack.is_none() {
+            return Ok(());
         }
-        Ok(statuses)
+        let (mut statuses, mut titles) = (Vec::new(), Vec::new());
+        for own in self.stored.values().map(Stored::own) {
+            statuses.extend(own.statuses);
+            titles.extend(own.metadata);
+        }
+        self.store.post(&statuses).await?;
+        self.store.post_titles(&titles).await.map(drop)
+    }
+
+    async fn post(&mut self, transitions: &[StatusTransition]) -> Result<(), Failure> {
+        let accept = |transition: &StatusTransition| {
+            self.stored.entry(transition.artifact.clone()).or_default().accept(transition)
+        };
+        let mut are_new: Vec<bool> = transitions.iter().map(accept).collect();
+        if !self.arguments.dry_run {
+            are_new = self.store.post(transitions).await?;
+        }
+        for (transition, _) in transitions.iter().zip(are_new).filter(|(_, is_new)| *is_new) {
+            self.new += 1;
+            self.report.new_transition(transition);
+        }
+        Ok(())
     }
 }

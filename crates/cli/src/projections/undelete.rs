@@ -31,9 +31,6 @@ pub(crate) const RETRY: RetryPolicy = RetryPolicy {
     attempts_max: const { NonZeroU32::new(7).expect("seven is not zero") },
 };
 
-/// What the ids of this command's transitions begin with.
-pub(super) const ID_PREFIX: &str = "undelete-";
-
 /// Enough for the node to sync several posts together.
 const ARTIFACTS_AT_ONCE: usize = 16;
 

@@ -32,6 +32,8 @@ pub(crate) async fn watch(
                     "artifact_id": change.artifact_id,
                     "committed_version": change.committed_version,
                     "status": change.status,
+                    "title": change.title,
+                    "url": change.url,
                     "retired_version": change.retired_version,
                 });
                 printer.answer(&value, || {

@@ -18,8 +18,10 @@ export type HistoryPage = Schemas["HistoryPage"];
 export type NearestGreen = Schemas["NearestGreen"];
 export type NewTransition = Schemas["NewTransition"];
 export type Projection = Schemas["Projection"];
+export type ProjectionSummary = Schemas["ProjectionSummary"];
 export type Repository = Schemas["Repository"];
 export type Retirement = Schemas["Retirement"];
+export type StatusGroups = Schemas["StatusGroups"];
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
 export type WhereStep = Schemas["WhereStep"];
@@ -175,6 +177,11 @@ export class Plimsoll {
   ): Promise<HistoryPage | null> {
     const query = { ...options, artifact_id: artifact };
     return orNull(this.get("/projection/transitions", { query, ...(signal && { signal }) }));
+  }
+
+  /** How many artifacts have which status, of those whose ids begin with `prefix`, and whose ids or titles contain `text`. */
+  statusGroups(query: { prefix?: string; text?: string } = {}, signal?: AbortSignal): Promise<StatusGroups> {
+    return this.get("/status-groups", { query, ...(signal && { signal }) });
   }
 
   /** The latest retirement of each artifact: since a time in RFC 3339, and by the API token with a name, if these are given. */

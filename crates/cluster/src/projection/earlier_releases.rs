@@ -2,6 +2,8 @@
 //!
 //! No node accepts such facts while one of those is a member. But one can join later. It then gets the facts without their provenance, on
 //! which no fingerprint depends. It refuses a fact with a time or without a status, and does not become ready.
+//!
+//! The same holds for titles and URLs, and members before protocol 19.
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::projection::Fact;
@@ -13,11 +15,11 @@ use plimsoll_wire::record::v1::{decode_fact, encode_fact};
 use crate::context::Context;
 
 /// Whether a roster entry is that of a member with an earlier release.
-pub(crate) const fn is_earlier(entry: &RosterEntry) -> bool {
+const fn is_earlier(entry: &RosterEntry) -> bool {
     is_member_before(entry, HAS_PLACES)
 }
 
-const fn is_member_before(entry: &RosterEntry, protocol: u16) -> bool {
+pub(crate) const fn is_member_before(entry: &RosterEntry, protocol: u16) -> bool {
     !entry.gone && entry.member.versions.newest < protocol
 }
 

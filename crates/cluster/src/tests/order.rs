@@ -30,9 +30,9 @@ async fn a_member_with_an_earlier_release_can_join_and_gets_facts_without_author
     converged(&members, 1).await;
     assert_eq!(members.each_ref().map(|member| fact(member, "before").author().is_some()), [true, false]);
     let [new, old] = members;
-    assert_eq!(new.cluster.earlier_releases(), [old.projections.identity().node]);
+    assert_eq!(new.cluster.members_before(HAS_PLACES), [old.projections.identity().node]);
     old.stop().await;
-    assert!(new.cluster.has_earlier_release(), "it is a member while it is down");
+    assert!(new.cluster.has_member_before(HAS_PLACES), "it is a member while it is down");
     new.stop().await;
 }
 

@@ -108,7 +108,12 @@ async fn data_written_in_standalone_mode_also_prevents_joining_another_cluster()
         status: Some("x".into()),
         ..Draft::default()
     };
-    let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: None };
+    let post = Post {
+        submission: Submission::parse(draft).unwrap(),
+        expectation: Expectation::Any,
+        author: None,
+        members_know_titles: true,
+    };
     projections.submit(&tenant(), post).await.unwrap();
     drop(projections);
     writer.await.unwrap();

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::fact::Fact;
 use super::place::Place;
 use super::produced_refs::{RefKey, RefState, Resolution};
-use crate::id::{Author, Status, TransitionId};
+use super::transition::Transition;
+use crate::id::{Author, DocumentUrl, Status, Title, TransitionId};
 
 /// The deciding transition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +50,8 @@ pub struct DecidedRef {
 pub struct Explanation {
     /// The status and its source: the visible transition with the greatest place (rule 2). `None` if none is visible.
     pub status: Option<(Status, Decider)>,
+    pub title: Option<(Title, Decider)>,
+    pub url: Option<(DocumentUrl, Decider)>,
     /// The refs, by key.
     pub refs: Vec<DecidedRef>,
 }
@@ -66,11 +69,21 @@ pub fn explain<'a>(visible: impl IntoIterator<Item = &'a Fact>) -> Explanation {
             refs.entry(&produced.key).or_default().push((by.clone(), produced.resolution.as_ref()));
         }
     }
-    let statuses = transitions.into_iter().filter_map(|(by, transition)| Some((transition.status.clone()?, by)));
     Explanation {
-        status: statuses.max_by_key(|(_, by)| by.place),
+        status: latest(&transitions, |transition| transition.status.as_ref()),
+        title: latest(&transitions, |transition| transition.metadata.title.as_ref()),
+        url: latest(&transitions, |transition| transition.metadata.url.as_ref()),
         refs: refs.into_iter().map(|(key, mentions)| decide(key, mentions)).collect(),
     }
+}
+
+/// A field of the transition with the greatest place that has it.
+fn latest<Value: Clone>(
+    transitions: &[(Decider, &Transition)],
+    field: fn(&Transition) -> Option<&Value>,
+) -> Option<(Value, Decider)> {
+    let values = transitions.iter().filter_map(|(by, transition)| Some((field(transition)?, by)));
+    values.max_by_key(|(_, by)| by.place).map(|(value, by)| (value.clone(), by.clone()))
 }
 
 fn decide(key: &RefKey, mentions: Namings<'_>) -> DecidedRef {

@@ -106,6 +106,9 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     if let Some(time) = fact.occurred_at {
         digester.number(time.get());
     }
+    if let Some(transition) = fact.transition() {
+        transition.metadata.add_to(&mut digester);
+    }
     digester.finish_128()
 }
 

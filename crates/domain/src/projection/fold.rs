@@ -2,12 +2,13 @@
 
 use super::fact::{Body, Fact, Joined};
 use super::mentions::Mentions;
+use super::metadata::{Metadata, Placed};
 use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest};
 use super::token::Token;
 use super::transition::{ProducedRef, Transition};
 use crate::digester::Digester;
-use crate::id::{ArtifactId, Status, TransitionId};
+use crate::id::{ArtifactId, DocumentUrl, Status, Title, TransitionId};
 use crate::planted::{self, Bug};
 use crate::timestamp::Timestamp;
 
@@ -23,6 +24,9 @@ pub struct Projection {
     pub winner: Option<Winner>,
     /// The digest of the visible refs. Without a winner they are those of callbacks, and no reader sees them yet.
     pub refs: RefsDigest,
+    /// Like the refs, title and URL may be here before a winner is.
+    pub title: Option<Placed<Title>>,
+    pub url: Option<Placed<DocumentUrl>>,
 }
 
 /// The transition that gives an artifact its status.
@@ -83,6 +87,14 @@ impl Projection {
         self.winner.is_some()
     }
 
+    /// The title and the URL.
+    pub fn metadata(&self) -> Metadata {
+        Metadata {
+            title: self.title.as_ref().map(|title| title.value.clone()),
+            url: self.url.as_ref().map(|url| url.value.clone()),
+        }
+    }
+
     pub fn check(&self) {
         let winner = self.winner.as_ref().map(|winner| winner.place);
         assert!(self.seen >= winner.map(Place::stamp), "what wins was seen: {self:?}");
@@ -110,6 +122,7 @@ impl Projection {
         if let Some(time) = self.winner.as_ref().and_then(|winner| winner.place.occurred_at()) {
             digester.number(time.get());
         }
+        self.metadata().add_to(&mut digester);
         Some(Token { stamp, digest: digester.finish_64() })
     }
 
@@ -189,8 +202,13 @@ impl Projection {
     ) -> Result<(), H::Error> {
         let Some(transition) = known.transition().filter(|_| !self.hides(known.place())) else { return Ok(()) };
         if self.winner.as_ref().is_some_and(|winner| winner.place == known.place()) {
-            let mut earlier = history.between(self.floor(), Some(known.place()));
-            self.winner = earlier.find_map(|fact| fact.map(|fact| Winner::of(&fact)).transpose()).transpose()?;
+            self.winner = self.latest_before(known.place(), history, Winner::of)?;
+        }
+        if self.title.as_ref().is_some_and(|title| title.place == known.place()) {
+            self.title = self.latest_before(known.place(), history, Placed::title_of)?;
+        }
+        if self.url.as_ref().is_some_and(|url| url.place == known.place()) {
+            self.url = self.latest_before(known.place(), history, Placed::url_of)?;
         }
         let successor = successor.filter(|successor| !self.hides(successor.place()));
         let may_change = |produced: &&ProducedRef| {
@@ -213,9 +231,24 @@ impl Projection {
         Ok(())
     }
 
+    /// The value of the latest visible fact before a place that has one.
+    fn latest_before<H: History, Value>(
+        &self,
+        place: Place,
+        history: &H,
+        value_of: fn(&Fact) -> Option<Value>,
+    ) -> Result<Option<Value>, H::Error> {
+        for fact in history.between(self.floor(), Some(place)) {
+            if let Some(value) = value_of(&fact?) {
+                return Ok(Some(value));
+            }
+        }
+        Ok(None)
+    }
+
     /// Folds the visible history again.
     fn refold<H: History>(&mut self, rows: &mut RefRows, history: &H) -> Result<Vec<RefKey>, H::Error> {
-        (self.winner, self.refs) = (None, RefsDigest::default());
+        *self = Self { seen: self.seen, tombstone: self.tombstone, ..Self::default() };
         rows.replace();
         let mut disputes = Vec::new();
         for fact in history.between(self.floor(), None) {
@@ -233,7 +266,9 @@ impl Projection {
 
     fn same_content(&self, other: &Self) -> bool {
         let content = |winner: &Winner| (winner.transition.clone(), winner.status.clone(), winner.place.occurred_at());
-        self.refs == other.refs && self.winner.as_ref().map(content) == other.winner.as_ref().map(content)
+        self.refs == other.refs
+            && self.winner.as_ref().map(content) == other.winner.as_ref().map(content)
+            && self.metadata() == other.metadata()
     }
 
     /// Takes note of a fact's stamps: rules 4 and 5.
@@ -259,6 +294,12 @@ impl Projection {
         let Some(transition) = fact.transition().filter(|_| !self.hides(fact.place())) else { return Vec::new() };
         if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
             self.winner = Winner::of(fact);
+        }
+        if let Some(title) = Placed::title_of(fact) {
+            title.merge_into(&mut self.title);
+        }
+        if let Some(url) = Placed::url_of(fact) {
+            url.merge_into(&mut self.url);
         }
         self.apply_refs(rows, transition, fact.first)
     }

@@ -2,7 +2,7 @@
 //!
 //! A small universe on purpose: six transition ids with two contents each, three refs, three nodes. Almost every run
 //! then holds retries from other nodes, content conflicts, resolutions that disagree and tombstones. Half of the transitions have a
-//! time, and some are callbacks.
+//! time, some have a title or a URL, and some are callbacks.
 
 mod order;
 
@@ -98,7 +98,11 @@ fn fact(at: usize, act: &Act) -> Fact {
         resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
     });
     let status = (*variant != CALLBACK).then(|| format!("s-{id}-{variant}"));
-    let transition = Transition::parse_any("spec".into(), format!("t-{id}"), status, refs.collect()).unwrap();
+    let title = (id % 2 == 1).then(|| format!("Title {}", id % 4 + variant));
+    let url = (id % 3 == 2).then(|| format!("https://forge.example/{id}"));
+    let metadata = Metadata::parse(title, url).unwrap();
+    let transition =
+        Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata).unwrap();
     let author = Author::parse(format!("author-{at}")).unwrap();
     Fact {
         occurred_at: Place::new(time.map(UnixNanos::new), stamp).occurred_at(),
@@ -213,6 +217,7 @@ impl Replica {
                 (winner.transition.clone(), winner.status.as_str().to_owned(), winner.place.occurred_at())
             }),
             refs: self.refs.iter().map(|(key, state)| (key.clone(), content(state))).collect(),
+            metadata: self.projection.metadata(),
         }
     }
 }
@@ -222,6 +227,7 @@ struct Visible {
     seen: Option<Timestamp>,
     winner: Option<(TransitionId, String, Option<UnixNanos>)>,
     refs: Vec<(RefKey, Option<Resolution>)>,
+    metadata: Metadata,
 }
 
 /// Legion's rule, as it is written there: insert if absent, else replace if and only if the effective timestamp, the
@@ -305,6 +311,8 @@ proptest! {
         let explanation = explain(visible.clone());
         let winner = explanation.status.map(|(status, by)| Winner { place: by.place, transition: by.transition, status });
         prop_assert_eq!(winner, replica.projection.winner.clone());
+        let metadata = Metadata { title: explanation.title.unzip().0, url: explanation.url.unzip().0 };
+        prop_assert_eq!(metadata, replica.projection.metadata());
         let explained: BTreeMap<_, _> =
             explanation.refs.iter().map(|decided| (decided.key.clone(), decided.state())).collect();
         let content = |refs: &BTreeMap<RefKey, RefState>| {

@@ -3,6 +3,7 @@
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::metadata::Metadata;
 use super::token::Token;
 use super::transition::{Invalid, RefDraft, Rule, Transition};
 use crate::id::check_no_control;
@@ -27,6 +28,8 @@ pub struct Draft {
     pub artifact_id: String,
     pub transition_id: String,
     pub status: Option<String>,
+    pub title: Option<String>,
+    pub url: Option<String>,
     /// At most [`PRODUCED_REFS_MAX`](super::PRODUCED_REFS_MAX).
     pub produced_refs: Vec<RefDraft>,
     pub occurred_at: Option<String>,
@@ -39,7 +42,8 @@ impl Submission {
     /// # Errors
     /// The first field that breaks its rule.
     pub fn parse(draft: Draft) -> Result<Self, Invalid> {
-        let Draft { artifact_id, transition_id, status, produced_refs, occurred_at, committed_version } = draft;
+        let Draft { artifact_id, transition_id, status, title, url, produced_refs, occurred_at, committed_version } =
+            draft;
         let after = committed_version
             .map(|text| Token::parse(&text).map_err(|error| Invalid::new("committed_version", error)))
             .transpose()?;
@@ -50,7 +54,8 @@ impl Submission {
         check_no_control(status.as_deref().unwrap_or_default()).map_err(|rule| Invalid::new("status", rule))?;
         let has_bad_time = |draft: &RefDraft| draft.resolution.as_ref().is_some_and(|(.., at)| has_bad_separator(at));
         let bad_time = produced_refs.iter().position(has_bad_time);
-        let transition = Transition::parse_any(artifact_id, transition_id, status, produced_refs)?;
+        let metadata = Metadata::parse(title, url)?;
+        let transition = Transition::parse_with_metadata(artifact_id, transition_id, status, produced_refs, metadata)?;
         match bad_time {
             Some(index) => Err(Invalid::new(format_args!("produced_refs[{index}].created_at"), Rule::NotATime)),
             None => Ok(Self { transition, occurred_at, after }),
@@ -158,6 +163,28 @@ mod tests {
         assert_eq!(parse(vec![resolved("a", 1), resolved("b", 2)]).unwrap().transition.status, None);
         for refs in [vec![], vec![pending("a")], vec![pending("a"), resolved("a", 1)]] {
             assert_eq!(parse(refs).unwrap_err(), Invalid::new("status", Rule::NoStatus));
+        }
+    }
+
+    #[test]
+    fn a_title_or_a_url_needs_no_status_but_opens_no_ref() {
+        let titled = Draft { status: None, title: Some("Queues".into()), ..draft() };
+        assert!(Submission::parse(titled.clone()).unwrap().transition.has_only_metadata());
+        assert!(Submission::parse(Draft { status: None, url: Some("HTTP://a".into()), ..draft() }).is_ok());
+        let opening = Submission::parse(Draft { produced_refs: vec![pending("a")], ..titled });
+        assert_eq!(opening.unwrap_err().rule, Rule::NoStatus);
+    }
+
+    #[test]
+    fn a_title_is_one_line_and_a_url_is_on_the_web() {
+        for title in [String::new(), "a\nb".into(), "\u{1b}[2J".into(), "é".repeat(129)] {
+            assert_eq!(field_of(|draft| draft.title = Some(title)), "title");
+        }
+        let long = format!("https://a/{}", "b".repeat(2_039));
+        for url in
+            ["", "javascript:alert(1)", "javascript://%0aalert(1)", "//a", "https://", "http:///a", "http://a b", &long]
+        {
+            assert_eq!(field_of(|draft| draft.url = Some(url.into())), "url", "{url}");
         }
     }
 

@@ -6,6 +6,7 @@ use thiserror::Error;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::metadata::Metadata;
 use super::produced_refs::{RefKey, Resolution};
 use super::token::NotAToken;
 use crate::id::{ArtifactId, Status, TextRule, TransitionId, check_plain};
@@ -37,9 +38,10 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    /// `None` for a callback, whose refs are all resolved.
+    /// `None` for a callback, whose refs are all resolved. It may have only a title or a URL instead.
     pub status: Option<Status>,
     refs: Vec<ProducedRef>,
+    pub metadata: Metadata,
 }
 
 /// A ref as one transition knows it.
@@ -95,7 +97,9 @@ pub enum Rule {
         "must be an RFC 3339 time from 1970 on, with at most nine digits of a second, such as 2026-04-22T18:04:11Z"
     )]
     NotAnInstant,
-    #[error("is missing: only a callback has no status, and it has one or more refs that are all resolved")]
+    #[error(
+        "is missing: a transition without a status needs a title, a url or refs, and all its refs must be resolved"
+    )]
     NoStatus,
     /// The ref stands in the same request already.
     #[error("repeats produced_refs[{first}]: one transition may hold a ref once as pending and once as resolved")]
@@ -137,11 +141,26 @@ impl Transition {
         status: Option<String>,
         produced_refs: Vec<RefDraft>,
     ) -> Result<Self, Invalid> {
+        Self::parse_with_metadata(artifact_id, transition_id, status, produced_refs, Metadata::default())
+    }
+
+    /// The same with a title or a URL, which need neither a status nor refs.
+    ///
+    /// # Errors
+    /// The first field that breaks its rule.
+    pub fn parse_with_metadata(
+        artifact_id: String,
+        transition_id: String,
+        status: Option<String>,
+        produced_refs: Vec<RefDraft>,
+        metadata: Metadata,
+    ) -> Result<Self, Invalid> {
         let artifact = ArtifactId::parse(artifact_id).map_err(|rule| Invalid::new("artifact_id", rule))?;
         let id = TransitionId::parse(transition_id).map_err(|rule| Invalid::new("transition_id", rule))?;
         let status = status.map(Status::parse).transpose().map_err(|rule| Invalid::new("status", rule))?;
-        let only_resolves = !produced_refs.is_empty() && produced_refs.iter().all(|draft| draft.resolution.is_some());
-        if status.is_none() && !only_resolves {
+        let is_empty = produced_refs.is_empty() && metadata.is_empty();
+        let opens_refs = produced_refs.iter().any(|draft| draft.resolution.is_none());
+        if status.is_none() && (is_empty || opens_refs) {
             return Err(Invalid::new("status", Rule::NoStatus));
         }
         if produced_refs.len() > PRODUCED_REFS_MAX {
@@ -156,12 +175,17 @@ impl Transition {
             .enumerate()
             .map(|(index, draft)| ProducedRef::parse(index, draft))
             .collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { artifact, id, status, refs: in_canonical_order(refs)? })
+        Ok(Self { artifact, id, status, refs: in_canonical_order(refs)?, metadata })
     }
 
-    /// Whether the two have the same id, artifact, status and keys of refs. They can differ in how far the refs are resolved.
+    /// Whether it has nothing but a title or a URL.
+    pub const fn has_only_metadata(&self) -> bool {
+        self.status.is_none() && self.refs.is_empty()
+    }
+
+    /// Whether the two have the same id, artifact, status, metadata and keys of refs. They can differ in how far the refs are resolved.
     pub fn is_same_transition(&self, other: &Self) -> bool {
-        let heads = [self, other].map(|of| (&of.artifact, &of.id, &of.status));
+        let heads = [self, other].map(|of| (&of.artifact, &of.id, &of.status, &of.metadata));
         let [own, theirs] = [self, other].map(|of| of.ref_states().map(|produced| &produced.key));
         heads[0] == heads[1] && own.eq(theirs)
     }
@@ -191,7 +215,13 @@ impl Transition {
             }
             refs.push(state.clone());
         }
-        let merged = Self { refs, artifact: self.artifact.clone(), id: self.id.clone(), status: self.status.clone() };
+        let merged = Self {
+            artifact: self.artifact.clone(),
+            id: self.id.clone(),
+            status: self.status.clone(),
+            refs,
+            metadata: self.metadata.clone(),
+        };
         let fits = merged.refs.len() <= PRODUCED_REFS_MAX && merged.refs_text_bytes() <= REFS_TEXT_BYTES_MAX;
         fits.then_some((merged, disputes))
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
-use plimsoll_wire::http::v1::{EventOrigin, NodeList};
+use plimsoll_wire::http::v1::{EventOrigin, HistoryEntry, NodeList};
 
 use super::api::{Api, Read};
 use super::form::Form;
@@ -22,6 +22,11 @@ impl Context {
     pub(super) async fn read(api: Api, query: Form) -> Read<Self> {
         let nodes: NodeList = api.get(Url::new("/nodes")).await?;
         Ok(Self { api, query, now: parse(&nodes.time), nodes })
+    }
+
+    /// Whether the node was started with `--only projections`. It then has only the pages of artifacts and of the cluster.
+    pub(super) fn has_only_projections(&self) -> bool {
+        self.api.console.app.runs_only_projections
     }
 
     /// How long ago a time of the API was.
@@ -88,6 +93,11 @@ impl Context {
 /// The time of a stamp, as the API writes times.
 pub(super) fn time_of(stamp: &str) -> Option<String> {
     timestamp(stamp).map(|stamp| stamp.time.to_text())
+}
+
+/// The time by which a history is sorted.
+pub(super) fn happened_at(entry: &HistoryEntry) -> Option<String> {
+    entry.occurred_at.clone().or_else(|| time_of(&entry.stamp))
 }
 
 /// The date of a time of the API.

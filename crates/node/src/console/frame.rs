@@ -79,13 +79,15 @@ impl Frame<'_> {
 
     fn header(&self) -> Markup {
         let asked = self.context.filter(|_| self.view == View::Where).map(|context| context.query.trimmed("q"));
-        let is_home = self.view == View::Home || asked == Some(None);
+        let has_only_projections = self.context.is_some_and(Context::has_only_projections);
+        let is_home = (self.view == View::Home || asked == Some(None)) && !has_only_projections;
+        let sections = SECTIONS.into_iter().filter(|(_, view)| !has_only_projections || !view.shows_ledger());
         html! {
             header.top {
                 a.brand href=(links::HOME) aria-current=[is_home.then_some("page")] { (parts::icon("mark")) "Plimsoll" }
                 @if self.context.is_some() {
                     nav aria-label="Main" {
-                        @for (path, view) in SECTIONS {
+                        @for (path, view) in sections {
                             @let current = if view == self.view { "page" } else { "true" };
                             a href=(path) aria-current=[(view.section() == self.view.section()).then_some(current)] { (view.section()) }
                         }

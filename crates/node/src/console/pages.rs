@@ -17,6 +17,7 @@ pub(super) mod package;
 pub(super) mod packages;
 pub(super) mod replicas;
 mod search;
+mod stays;
 mod steps;
 pub(super) mod tree;
 pub(super) mod trunk;

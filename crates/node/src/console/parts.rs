@@ -10,12 +10,19 @@ use super::links::{self, Url};
 use super::words;
 
 /// The commands that empty pages suggest.
-pub(super) const FIRST_POST: &str = r#"echo '{"artifact_id": "spec-login", "transition_id": "1", "status": "draft", "produced_refs": []}' | plimsoll post -"#;
+pub(super) const FIRST_POST: &str = "plimsoll set spec-login draft --title 'Log in with a passkey'";
+pub(super) const FIRST_TRACK: &str = "plimsoll track 'docs/adr/*.md'";
 pub(super) const FIRST_DIRECTIVE: &str = "echo 'People log in without a password.' | plimsoll directive put login -";
 pub(super) const FIRST_PUSH: &str = "plimsoll push site --producer ci --subject acme/web@4f1c2e9";
 
 pub(super) fn icon(name: &str) -> Markup {
     html! { svg.icon aria-hidden="true" { use href={ "#" (name) } {} } }
+}
+
+/// A bar that is as long as a part is of a whole.
+pub(super) fn share(part: u64, whole: u64) -> Markup {
+    let per_mille = (part.saturating_mul(1_000) / whole.max(1)).min(1_000);
+    html! { svg.share aria-hidden="true" { rect width={ (per_mille / 10) "." (per_mille % 10) "%" } height="100%" rx="2" {} } }
 }
 
 /// The state of a commit, as pages show it.
@@ -76,6 +83,11 @@ pub(super) fn commit(commit: &str) -> Markup {
 
 pub(super) fn link(url: &Url, name: &str) -> Markup {
     html! { a href=(url) { bdi { (name) } } }
+}
+
+/// A link to an artifact: its title with its id beside it, or else only its id.
+pub(super) fn named_artifact(id: &str, title: Option<&str>) -> Markup {
+    html! { (link(&links::artifact(id), title.unwrap_or(id))) @if title.is_some() { " " bdi.soft { (id) } } }
 }
 
 /// ` by ci`, after a fact whose author is known.

@@ -97,9 +97,9 @@ impl View {
 
     pub(super) async fn page(self, context: &Context) -> Read<Page> {
         match self {
-            Self::Home => home::page(context).await,
-            Self::Where if context.query.trimmed("q").is_none() => home::page(context).await,
-            Self::Where => whereabouts::page(context).await,
+            Self::Where if context.query.trimmed("q").is_some() => whereabouts::page(context).await,
+            Self::Home | Self::Where if context.has_only_projections() => artifacts::page(context).await,
+            Self::Home | Self::Where => home::page(context).await,
             Self::Environments => environments::page(context).await,
             Self::Environment => environment::page(context).await,
             Self::Compare => comparison::page(context).await,

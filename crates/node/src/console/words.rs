@@ -22,16 +22,21 @@ const MONTHS: [&str; 12] = [
 /// Older times are shown as dates. The script has the same rules, to keep ages current.
 pub(super) const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
+/// A twelfth of 365 days.
+const MONTH_S: u64 = 2_628_000;
+
 /// How many names a sentence lists.
 const NAMES_MAX: usize = 4;
 
-/// `12 s`, `4 min`, `2 h` or `3 days`.
+/// `12 s`, `4 min`, `2 h`, `3 days`, `5 months` or `2 years`.
 pub(super) fn age(age: Duration) -> String {
     match age.as_secs() {
         seconds @ ..60 => format!("{seconds} s"),
         seconds @ 60..3_600 => format!("{} min", seconds / 60),
         seconds @ 3_600..86_400 => format!("{} h", seconds / 3_600),
-        seconds => count(seconds / 86_400, "day"),
+        seconds if seconds < 60 * 86_400 => count(seconds / 86_400, "day"),
+        seconds if seconds < 24 * MONTH_S => count((seconds / MONTH_S).max(2), "month"),
+        seconds => count(seconds / (12 * MONTH_S), "year"),
     }
 }
 
@@ -112,6 +117,8 @@ mod tests {
     fn ages_sizes_and_lists_change_their_unit_at_the_right_place() {
         let ages = [0, 59, 60, 3_599, 3_600, 86_399, 86_400, 172_800].map(|seconds| age(Duration::from_secs(seconds)));
         assert_eq!(ages, ["0 s", "59 s", "1 min", "59 min", "1 h", "23 h", "1 day", "2 days"]);
+        let long = [59, 60, 729, 730].map(|days| age(Duration::from_hours(24 * days)));
+        assert_eq!(long, ["59 days", "2 months", "23 months", "2 years"]);
         let sizes = [999, 1_000, 999_499, 999_500, 31_450_000, 999_950_000].map(size);
         assert_eq!(sizes, ["999 B", "1 kB", "999 kB", "1.0 MB", "31.5 MB", "1.0 GB"]);
         assert_eq!([count(1, "file"), count(1_002_030, "file")], ["1 file", "1,002,030 files"]);

@@ -26,6 +26,8 @@ pub(crate) enum List {
     Expiring = b'x',
     Files = b'f',
     History = b'h',
+    NewestStatuses = b'n',
+    OldestStatuses = b'o',
     Packages = b'k',
     Projections = b'p',
     Projects = b'j',

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
-use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::id::{Author, TenantId};
+use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 
 use super::artifact_index::ArtifactIndex;
 use super::metrics::{self, WriteCounters};
@@ -32,8 +32,10 @@ pub(crate) struct ProjectionSettings {
     pub(crate) ack_timeout: Duration,
     /// How long retired artifacts are kept.
     pub(crate) retention: Duration,
-    /// For a member without its peer port: whether a member had an earlier release when it last heard of them.
-    pub(crate) had_earlier_release: bool,
+    /// For a member without its peer port: whether a member had a release without times, when it last heard of them.
+    pub(crate) had_member_without_places: bool,
+    /// The same for titles.
+    pub(crate) had_member_without_titles: bool,
 }
 
 impl ProjectionPlane {
@@ -69,7 +71,7 @@ impl ProjectionPlane {
         Ok((tenant, actor.into()))
     }
 
-    /// Call this before a write of projections: see [`Cluster::clock_checked`].
+    /// Call this before a write of projections: see [`clock_checked`](plimsoll_cluster::cluster::Cluster::clock_checked).
     pub(super) async fn clock_checked(&self) {
         if let Some(cluster) = &self.app.cluster {
             cluster.clock_checked().await;
@@ -78,8 +80,18 @@ impl ProjectionPlane {
 
     /// The author to store with a write: none while a member has an earlier release, which could not read it.
     pub(super) fn storable(&self, author: &Author) -> Option<Author> {
-        let has_earlier_release =
-            self.app.cluster.as_ref().map_or(self.settings.had_earlier_release, Cluster::has_earlier_release);
-        (!has_earlier_release).then(|| author.clone())
+        let is_unknown_to_a_member = match &self.app.cluster {
+            Some(cluster) => cluster.has_member_before(HAS_PLACES),
+            None => self.settings.had_member_without_places,
+        };
+        (!is_unknown_to_a_member).then(|| author.clone())
+    }
+
+    /// Whether all members can read a transition with a title or a URL.
+    pub(super) fn members_know_titles(&self) -> bool {
+        match &self.app.cluster {
+            Some(cluster) => !cluster.has_member_before(HAS_TITLES),
+            None => !self.settings.had_member_without_titles,
+        }
     }
 }

@@ -31,6 +31,7 @@ pub(crate) fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
         .routes(routes!(batch::post_batch))
         .routes(routes!(listing::list_projections))
         .routes(routes!(listing::list_statuses))
+        .routes(routes!(listing::list_status_groups))
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))

@@ -50,9 +50,14 @@ pub(super) fn add_artifact_without_pull_request(id: &ArtifactId, artifact: &Whol
     }
 }
 
-fn add_artifact(id: &ArtifactId, Whole { winner, .. }: &Whole, answer: &mut AnswerBuilder) {
-    let step =
-        answer.add(StepKind::Tracked, StepState::Other, Some(winner.place.time()), format!("{id}: {}", winner.status));
+fn add_artifact(id: &ArtifactId, Whole { winner, metadata, .. }: &Whole, answer: &mut AnswerBuilder) {
+    let message = match &metadata.title {
+        Some(title) => format!("{id} ({title}): {}", winner.status),
+        None => format!("{id}: {}", winner.status),
+    };
+    let step = answer.add(StepKind::Tracked, StepState::Other, Some(winner.place.time()), message);
     step.state = winner.status.to_string();
+    step.title = metadata.title.as_ref().map(ToString::to_string);
+    step.document_url = metadata.url.as_ref().map(ToString::to_string);
     step.name = Some(id.to_string());
 }

@@ -37,7 +37,7 @@ pub enum Presence {
     Projected,
     /// A tombstone hides its transitions, or they turned out to belong to another artifact.
     Retired,
-    /// Only callbacks are here, ahead of the transition with its status.
+    /// Only callbacks or titles are here, ahead of the transition with its status.
     Incomplete,
 }
 

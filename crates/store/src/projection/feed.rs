@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::Token;
+use plimsoll_domain::projection::{Metadata, Token, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 
@@ -54,6 +54,17 @@ pub struct Change {
     pub token: Token,
     /// `None` if it is retired.
     pub status: Option<Status>,
+    /// Empty if it is retired.
+    pub metadata: Metadata,
+}
+
+/// What a page has about one artifact.
+#[derive(Clone, Copy)]
+struct Touched {
+    /// The sequence of its latest fact.
+    sequence: u64,
+    /// Whether its facts have only titles and URLs. They make no event for a retired artifact.
+    is_only_metadata: bool,
 }
 
 /// The changes after a position.
@@ -96,7 +107,7 @@ impl Projections {
     /// The changes after a position, as far as they are durable. Empty `artifacts` with a `next` that has not moved means there are none.
     pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
         let Interest { tenant, prefix, seen } = interest;
-        let mut latest: BTreeMap<ArtifactId, u64> = BTreeMap::new();
+        let mut latest: BTreeMap<ArtifactId, Touched> = BTreeMap::new();
         let (mut reached, mut owner) = (after.sequence, tenant.clone());
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
@@ -106,12 +117,19 @@ impl Projections {
             let (first, last) = v1::decode_fact_stamps(fact)?;
             let is_seen = seen.is_some_and(|(seen, up_to)| sequence <= *up_to && seen.covers(first, last));
             if !is_seen && v1::decode_fact_tenant(fact)? == owner {
-                let artifact = v1::decode_fact(fact)?.fact.artifact().clone();
+                let fact = v1::decode_fact(fact)?.fact;
+                let artifact = fact.artifact().clone();
+                // With two stamps, it may have replaced a transition that had the same id and a status.
+                let is_only_metadata = first == last && fact.transition().is_some_and(Transition::has_only_metadata);
                 // If two nodes took its id for two artifacts, the other artifact has lost it, and has no fact to show for that.
                 let losers =
                     if first.node == last.node { Vec::new() } else { self.losing_contents(tenant, &artifact)? };
                 let changed = losers.iter().map(|lost| lost.artifact().clone()).chain([artifact]);
-                latest.extend(changed.filter(|id| id.as_str().starts_with(prefix)).map(|id| (id, sequence)));
+                for id in changed.filter(|id| id.as_str().starts_with(prefix)) {
+                    let touched = latest.entry(id).or_insert(Touched { sequence, is_only_metadata });
+                    touched.sequence = sequence;
+                    touched.is_only_metadata &= is_only_metadata;
+                }
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -123,14 +141,14 @@ impl Projections {
         Ok(Changes { artifacts, next, has_gap: !followed.whole })
     }
 
-    /// Reads artifacts, each given with the sequence of its change.
+    /// Reads the artifacts of a page.
     async fn present_states(
         &self,
         tenant: &TenantId,
-        changed: BTreeMap<ArtifactId, u64>,
+        changed: BTreeMap<ArtifactId, Touched>,
     ) -> Result<Vec<Change>, ReadError> {
         let (mut changes, mut newest) = (Vec::with_capacity(changed.len()), 0);
-        for (artifact, sequence) in changed {
+        for (artifact, Touched { sequence, is_only_metadata }) in changed {
             tokio::task::coop::consume_budget().await;
             let Some(head) = self.head(tenant, &artifact)? else { continue };
             newest = newest.max(head.sequence);
@@ -138,8 +156,13 @@ impl Projections {
             let Some(CursorEntry { token, .. }) = entry.filter(|entry| entry.presence != Presence::Incomplete) else {
                 continue;
             };
+            let metadata = match head.projection.is_visible() {
+                true => head.projection.metadata(),
+                false if is_only_metadata => continue,
+                false => Metadata::default(),
+            };
             let status = head.projection.winner.map(|winner| winner.status);
-            changes.push(Change { artifact, position: self.position_at(sequence), token, status });
+            changes.push(Change { artifact, position: self.position_at(sequence), token, status, metadata });
         }
         self.wait_durable(newest).await?;
         changes.sort_by_key(|change| change.position.sequence);

@@ -144,11 +144,6 @@ pub(crate) fn log_sequence(key: &[u8]) -> Option<u64> {
     key.try_into().ok().map(u64::from_be_bytes)
 }
 
-/// Head: the prefix of a tenant's projections.
-pub(crate) fn heads(tenant: &TenantId) -> Vec<u8> {
-    head_of_text(tenant, "")
-}
-
 /// Head: the projection of an artifact.
 pub(crate) fn head(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
     head_of_text(tenant, artifact.as_str())
@@ -161,7 +156,7 @@ pub(crate) fn head_of_text(tenant: &TenantId, artifact: &str) -> Vec<u8> {
 
 /// The artifact of a key of a tenant's projection.
 pub(crate) fn head_artifact<'a>(tenant: &TenantId, key: &'a [u8]) -> Option<&'a str> {
-    let artifact = key.strip_prefix(heads(tenant).as_slice())?;
+    let artifact = key.strip_prefix(tenant.as_str().as_bytes())?.strip_prefix(&[0])?;
     std::str::from_utf8(artifact).ok()
 }
 

@@ -1,7 +1,9 @@
 //! Lists of a tenant's artifacts, a page at a time: the projected ones, and the retired ones.
 
+use std::collections::BTreeMap;
+
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Projection, Token, Winner};
+use plimsoll_domain::projection::{Metadata, Projection, SearchTerm, Token, Winner, status_group};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v2;
 
@@ -31,8 +33,17 @@ pub struct Summary {
     pub artifact: ArtifactId,
     /// The transition that gives the status.
     pub winner: Winner,
+    pub metadata: Metadata,
     /// Names the state.
     pub token: Token,
+}
+
+impl Summary {
+    /// `None` if the artifact is not projected.
+    pub(super) fn of(artifact: ArtifactId, projection: Projection) -> Option<Self> {
+        let (token, metadata) = (projection.token(&artifact)?, projection.metadata());
+        Some(Self { artifact, winner: projection.winner?, metadata, token })
+    }
 }
 
 /// Which artifacts a list has. The default is all.
@@ -41,6 +52,51 @@ pub struct ListFilter<'a> {
     /// What their ids begin with. No other rows are read.
     pub prefix: &'a str,
     pub status: Option<&'a Status>,
+    /// The group of their statuses.
+    pub group: Option<&'a str>,
+    pub except_group: Option<&'a str>,
+    /// What their ids or titles contain.
+    pub text: Option<&'a SearchTerm>,
+}
+
+/// Applies a filter to one artifact after another.
+pub(super) struct Selector<'a> {
+    filter: ListFilter<'a>,
+    /// Whether the groups of some statuses are wanted. Most artifacts share a few statuses.
+    known: BTreeMap<Status, bool>,
+}
+
+impl<'a> Selector<'a> {
+    const KNOWN_MAX: usize = 1_000;
+
+    pub(super) const fn new(filter: ListFilter<'a>) -> Self {
+        Self { filter, known: BTreeMap::new() }
+    }
+
+    /// Whether the list has this artifact. The prefix is not checked.
+    pub(super) fn selects(&mut self, id: &str, projection: &Projection) -> bool {
+        let Some(winner) = &projection.winner else { return false };
+        let title = projection.title.as_ref().map_or("", |title| title.value.as_str());
+        self.filter.status.is_none_or(|status| *status == winner.status)
+            && self.selects_group_of(&winner.status)
+            && self.filter.text.is_none_or(|text| text.is_in(id) || text.is_in(title))
+    }
+
+    fn selects_group_of(&mut self, status: &Status) -> bool {
+        let ListFilter { group: wanted, except_group: unwanted, .. } = self.filter;
+        if wanted.is_none() && unwanted.is_none() {
+            return true;
+        }
+        if let Some(is_selected) = self.known.get(status) {
+            return *is_selected;
+        }
+        let group = status_group(status.as_str());
+        let is_selected = wanted.is_none_or(|wanted| wanted == group) && unwanted != Some(&group);
+        if self.known.len() < Self::KNOWN_MAX {
+            self.known.insert(status.clone(), is_selected);
+        }
+        is_selected
+    }
 }
 
 impl Projections {
@@ -48,17 +104,23 @@ impl Projections {
     pub async fn list(
         &self,
         tenant: &TenantId,
-        ListFilter { prefix, status }: ListFilter<'_>,
+        filter: ListFilter<'_>,
         matches: impl Fn(&str) -> bool,
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Summary, ArtifactId>, ReadError> {
+        let mut selector = Selector::new(filter);
         let summary = |artifact: ArtifactId, projection: Projection| {
-            let token = projection.token(&artifact)?;
-            let winner = projection.winner.filter(|winner| status.is_none_or(|status| *status == winner.status))?;
-            Some(Summary { artifact, winner, token })
+            if selector.selects(artifact.as_str(), &projection) { Summary::of(artifact, projection) } else { None }
         };
-        self.page_of_heads((tenant, prefix), matches, summary, after, limit).await
+        self.page_of_heads((tenant, filter.prefix), matches, summary, after, limit).await
+    }
+
+    /// One artifact as a list has it, if it is projected here.
+    pub async fn summary(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Summary>, ReadError> {
+        let Some(head) = self.head(tenant, artifact)? else { return Ok(None) };
+        self.wait_durable(head.sequence).await?;
+        Ok(Summary::of(artifact.clone(), head.projection))
     }
 
     /// A page of the latest retirements of artifacts, as far as they are from `since` or later.
@@ -83,7 +145,7 @@ impl Projections {
         &self,
         (tenant, prefix): (&TenantId, &str),
         matches: impl Fn(&str) -> bool,
-        item: impl Fn(ArtifactId, Projection) -> Option<Item>,
+        mut item: impl FnMut(ArtifactId, Projection) -> Option<Item>,
         after: Option<&ArtifactId>,
         limit: usize,
     ) -> Result<Page<Item, ArtifactId>, ReadError> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Expectation, FactKey, Fingerprint, Horizon, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
+    Expectation, FactKey, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Token, Winner,
 };
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredRefs};
@@ -45,6 +45,7 @@ const OVERLOADED_RETRY: Duration = Duration::from_secs(1);
 pub struct Whole {
     /// The transition that gives the status.
     pub winner: Winner,
+    pub metadata: Metadata,
     /// The refs, ordered by key.
     pub refs: Vec<ProducedRef>,
     /// Names this state.
@@ -283,7 +284,13 @@ impl Projections {
             }
             self.wait_durable(head.sequence).await?;
             let token = head.projection.token(artifact);
-            return Ok(head.projection.winner.zip(token).map(|(winner, token)| Whole { winner, refs, token }));
+            let metadata = head.projection.metadata();
+            return Ok(head.projection.winner.zip(token).map(|(winner, token)| Whole {
+                winner,
+                metadata,
+                refs,
+                token,
+            }));
         }
         Err(ReadError::Busy { artifact: artifact.to_string() })
     }

@@ -37,7 +37,7 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     let unsettled = store.projections.history(&store.tenant, &spec, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let status = Status::parse("a").unwrap();
-    let filter = ListFilter { prefix: "", status: Some(&status) };
+    let filter = ListFilter { status: Some(&status), ..ListFilter::default() };
     let unsettled = store.projections.list(&store.tenant, filter, |_| true, None, 9).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let lost = TransitionId::parse("t-2").unwrap();

@@ -6,7 +6,7 @@ use plimsoll_wire::record::v1;
 use super::hooked::Hooked;
 use super::*;
 use crate::engine::Table;
-use crate::format::{CURRENT, OLDEST};
+use crate::format::OLDEST;
 use crate::projection::{Series, layout};
 
 /// The same draft, as having happened `nanos` after 1970.
@@ -33,7 +33,7 @@ impl Fixture {
         self.projections.submit(&self.tenant, Post { author: None, ..post(draft) }).await
     }
 
-    fn stored_format(&self) -> u64 {
+    pub(super) fn stored_format(&self) -> u64 {
         layout::read_meta(&*self.projections.engine, layout::FORMAT, v1::decode_number).unwrap()
     }
 
@@ -106,7 +106,7 @@ async fn the_first_fact_with_an_author_raises_the_format_also_at_a_peer() {
     assert_eq!(peer.stored_format(), OLDEST);
     peer.projections.absorb(vec![v1::decode_fact(&page.facts[0].1).unwrap()]).await.unwrap().remove(0).unwrap();
     peer.close();
-    assert_eq!([store.stored_format(), Fixture::on(Arc::new(engine)).projections.format().number()], [CURRENT; 2]);
+    assert_eq!([store.stored_format(), Fixture::on(Arc::new(engine)).projections.format().number()], [5; 2]);
 }
 
 #[tokio::test]

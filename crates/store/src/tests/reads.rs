@@ -42,7 +42,7 @@ async fn a_list_is_ordered_filtered_and_paged() {
     let list = async |status: Option<&str>, after: Option<&str>, limit| {
         let status = status.map(|status| Status::parse(status).unwrap());
         let after = after.map(artifact);
-        let filter = ListFilter { prefix: "", status: status.as_ref() };
+        let filter = ListFilter { status: status.as_ref(), ..ListFilter::default() };
         let page = store.projections.list(&store.tenant, filter, |_| true, after.as_ref(), limit).await.unwrap();
         let names: Vec<_> = page.items.iter().map(|summary| summary.artifact.to_string()).collect();
         (names.concat(), page.next.map(|next| next.to_string()))
@@ -77,7 +77,8 @@ async fn a_list_with_a_prefix_reads_no_other_rows() {
         store.accept(draft(id, &format!("t-{id}"), "x")).await;
     }
     let list = async |after: Option<&str>, limit| {
-        let (filter, read) = (ListFilter { prefix: "specs/", status: None }, std::sync::Mutex::new(Vec::new()));
+        let (filter, read) =
+            (ListFilter { prefix: "specs/", ..ListFilter::default() }, std::sync::Mutex::new(Vec::new()));
         let note = |id: &str| {
             read.lock().unwrap().push(id.to_owned());
             true

@@ -9,6 +9,7 @@ mod comparison;
 mod directives;
 mod environments;
 mod ledger;
+mod listing;
 mod overview;
 mod packages;
 mod produced_ref;
@@ -38,6 +39,7 @@ pub use environments::{
     Deployment, DeploymentPage, DeploymentReceipt, DeploymentReport, Environment, EnvironmentPage, PutEnvironment,
 };
 pub use ledger::{EventPage, LedgerEvent, LedgerFormed, LedgerStatus, LedgerVerification};
+pub use listing::{ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
 pub use overview::{
     Activity, ActivityList, ArtifactConflicts, ConflictList, DirectiveFolder, DirectiveLeaf, EventOrigin, NameList,
     NodeList, NodeSummary, PackageProvenance,
@@ -163,23 +165,20 @@ pub struct Projection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
+    /// Since when it has this status: when that transition happened, or else when it was first accepted. Releases before 0.1.6 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub since: Option<String>,
+    /// Its title, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// The address of its document, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
     /// Its refs, in the form in which they were posted, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
-    /// The version of the artifact.
-    pub committed_version: String,
-    /// The time of the version.
-    pub updated_at: String,
-}
-
-/// An artifact in a list, without its refs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ProjectionSummary {
-    /// The artifact.
-    pub artifact_id: String,
-    /// Its status.
-    pub status: String,
-    /// The transition that set the status.
-    pub transition_id: String,
     /// The version of the artifact.
     pub committed_version: String,
     /// The time of the version.
@@ -244,6 +243,22 @@ pub struct Explanation {
     pub status: String,
     /// The transition that set the status.
     pub status_by: Said,
+    /// Its title, from the visible transition that happened last and has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// The transition that set the title.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title_by: Option<Said>,
+    /// The address of its document, by the same rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
+    /// The transition that set the address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url_by: Option<Said>,
     /// Its refs, sorted by key.
     pub produced_refs: Vec<ExplainedRef>,
     /// The versions on the other members that respond; empty for a single node.
@@ -276,17 +291,6 @@ pub struct MemberToken {
     /// Whether it has the same version; `null` if it did not respond.
     #[schema(required = true)]
     pub same: Option<bool>,
-}
-
-/// A page of the list.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ProjectionPage {
-    /// The artifacts of this page, sorted by id. A page can have fewer than `limit` items, or none, and still have a next one, because a
-    /// filter reads a limited number of rows for each page.
-    pub items: Vec<ProjectionSummary>,
-    /// The start of the next page; `null` on the last page.
-    #[schema(required = true)]
-    pub next: Option<String>,
 }
 
 /// The artifacts whose versions are requested.
@@ -341,6 +345,14 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub status: Option<String>,
+    /// Its title at that version, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// The address of its document at that version, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
     /// If it was retired, the version that it has since. It is ordered like any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -1,7 +1,7 @@
 //! Version 1 of the stored records.
 //!
 //! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
-//! also write and read [version 3](super::v3).
+//! also write and read the versions [3](super::v3) and [4](super::v4).
 
 mod horizon;
 
@@ -9,15 +9,16 @@ use std::borrow::Cow;
 
 use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Body, Fact, FactHash, FactKey, Fingerprint, ProducedRef, Projection, RefDraft, RefKey, RefState, RefsDigest,
-    Resolution, Transition, Winner,
+    Body, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
+    RefsDigest, Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::v3::{self, FactV3};
-use super::{RecordError, decode, decode_first, encode, is_v3};
+use super::v4::{self, FactV4};
+use super::{RecordError, decode, decode_first, encode, schema_of};
 use crate::compact;
 
 pub use horizon::*;
@@ -195,6 +196,8 @@ impl TryFrom<HeadV1<'_>> for StoredHead {
             tombstone: head.tombstone.map(Timestamp::from),
             winner: head.winner.map(Winner::try_from).transpose()?,
             refs: RefsDigest { sum: head.refs_sum, count: head.refs_count },
+            title: None,
+            url: None,
         };
         Ok(Self { projection, sequence: head.sequence })
     }
@@ -274,20 +277,30 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     };
     let base =
         FactV1 { tenant: Cow::Borrowed(tenant.as_str()), first: fact.first.into(), last: fact.last.into(), body };
-    if v3::is_needed_for(fact) { encode(v3::SCHEMA, &(base, FactV3::of(fact))) } else { encode(SCHEMA, &base) }
+    match FactV4::of(fact) {
+        Some(metadata) => encode(v4::SCHEMA, &(base, FactV3::of(fact), metadata)),
+        None if v3::is_needed_for(fact) => encode(v3::SCHEMA, &(base, FactV3::of(fact))),
+        None => encode(SCHEMA, &base),
+    }
 }
 
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
-    let (FactV1 { tenant, first, last, body }, added) = match is_v3(value) {
-        true => decode::<(_, FactV3<'_>)>(v3::SCHEMA, value).map(|(base, added)| (base, Some(added)))?,
-        false => (decode(SCHEMA, value)?, None),
+    let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
+        Some(v4::SCHEMA) => {
+            let (base, added, metadata): (_, FactV3<'_>, FactV4<'_>) = decode(v4::SCHEMA, value)?;
+            (base, Some(added), metadata.into_metadata()?)
+        }
+        Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, added)| (base, Some(added), Metadata::default()))?,
+        _ => (decode(SCHEMA, value)?, None, Metadata::default()),
     };
     let body = match body {
         BodyV1::Transition { artifact, id, status, refs } => {
             let refs = refs.into_iter().map(RefDraft::from).collect();
             let status = (added.is_none() || !status.is_empty()).then(|| status.into_owned());
-            Body::Transition(Transition::parse_any(artifact.into_owned(), id.into_owned(), status, refs)?)
+            let (artifact, id) = (artifact.into_owned(), id.into_owned());
+            Body::Transition(Transition::parse_with_metadata(artifact, id, status, refs, metadata)?)
         }
+        BodyV1::Tombstone { .. } if !metadata.is_empty() => return Err(RecordError::Name("tombstone")),
         BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact.into_owned())?),
     };
     let mut fact = Fact { last: last.into(), ..Fact::new(body, first.into()) };
@@ -300,14 +313,12 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     Ok(StoredFact { tenant: TenantId::parse(tenant.into_owned())?, fact })
 }
 
-/// Reads the first fields of a fact, which are the same in both versions.
+/// Reads the first fields of a fact, which are the same in all versions.
 fn decode_start_of_fact<Fields: DeserializeOwned>(value: &[u8]) -> Result<Fields, RecordError> {
-    decode_first(if is_v3(value) { v3::SCHEMA } else { SCHEMA }, value)
-}
-
-/// Whether a fact needs store format 5, which releases before 0.1.5 cannot read.
-pub fn needs_format_5(fact: &[u8]) -> bool {
-    is_v3(fact)
+    match schema_of(value) {
+        Some(schema @ (v3::SCHEMA | v4::SCHEMA)) => decode_first(schema, value),
+        _ => decode_first(SCHEMA, value),
+    }
 }
 
 /// Reads only a fact's tenant, so that a reader can skip the facts of others.

@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::v1::{self, HeadV1, RefRowV1, StampV1};
 use super::v3::{self, HeadV3};
-use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1, is_v3};
+use super::v4::{self, HeadV4};
+use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1, schema_of};
 
 const SCHEMA: u8 = 2;
 
@@ -106,7 +107,7 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head; in [version 3](super::v3) if one of its places has a writer's time.
+/// Writes a head; in [version 3](super::v3) if one of its places has a writer's time, and in [version 4](super::v4) if it has a title or a URL.
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -121,20 +122,25 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
             .collect(),
         refs,
     };
-    match HeadV3::of(head) {
-        Some(added) => encode(v3::SCHEMA, &(base, added)),
+    match HeadV4::of(&head.projection) {
+        Some(metadata) => encode(v4::SCHEMA, &(base, HeadV3::of(head), metadata)),
+        None if HeadV3::is_needed_for(head) => encode(v3::SCHEMA, &(base, HeadV3::of(head))),
         None => encode(SCHEMA, &base),
     }
 }
 
-/// Reads a head, of versions 1 and 3 too.
+/// Reads a head, of any version.
 pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
     if is_v1(value) {
         return Ok(v1::decode_head(value)?.into());
     }
-    let (HeadV2 { head, history_apart, recent, refs }, added) = match is_v3(value) {
-        true => decode::<(_, HeadV3)>(v3::SCHEMA, value).map(|(base, added)| (base, Some(added)))?,
-        false => (decode(SCHEMA, value)?, None),
+    let (HeadV2 { head, history_apart, recent, refs }, times, metadata) = match schema_of(value) {
+        Some(v4::SCHEMA) => {
+            let (base, times, metadata): (_, HeadV3, HeadV4<'_>) = decode(v4::SCHEMA, value)?;
+            (base, Some(times), Some(metadata))
+        }
+        Some(v3::SCHEMA) => decode(v3::SCHEMA, value).map(|(base, times)| (base, Some(times), None))?,
+        _ => (decode(SCHEMA, value)?, None, None),
     };
     let v1::StoredHead { projection, sequence } = head.try_into()?;
     let place = |stamp: StampV1| projection::Place::from(Timestamp::from(stamp));
@@ -149,8 +155,11 @@ pub fn decode_head(value: &[u8]) -> Result<StoredHead, RecordError> {
         check_refs(refs, projection.refs.count)?;
     }
     let mut head = StoredHead { projection, sequence, history, refs };
-    if let Some(added) = added {
-        added.add_to(&mut head)?;
+    if let Some(times) = times {
+        times.add_to(&mut head)?;
+    }
+    if let Some(metadata) = metadata {
+        metadata.add_to(&mut head.projection)?;
     }
     let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));
     if !places.is_sorted_by(|one, next| one < next) {

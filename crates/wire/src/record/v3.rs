@@ -56,12 +56,19 @@ impl<'a> FactV3<'a> {
 pub(super) struct HeadV3(Vec<Option<u64>>);
 
 impl HeadV3 {
-    /// `None` if no place of the head has a writer's time.
-    pub(super) fn of(head: &StoredHead) -> Option<Self> {
+    /// Whether a place of the head has a writer's time.
+    pub(super) fn is_needed_for(head: &StoredHead) -> bool {
+        Self::times(head).any(|time| time.is_some())
+    }
+
+    pub(super) fn of(head: &StoredHead) -> Self {
+        Self(Self::times(head).collect())
+    }
+
+    fn times(head: &StoredHead) -> impl Iterator<Item = Option<u64>> {
         let winner = head.projection.winner.iter().map(|winner| winner.place);
         let places = winner.chain(head.history.apart).chain(head.history.recent.iter().map(|(place, _)| *place));
-        let times = places.map(|place| place.occurred_at().map(UnixNanos::get));
-        times.clone().any(|time| time.is_some()).then(|| Self(times.collect()))
+        places.map(|place| place.occurred_at().map(UnixNanos::get))
     }
 
     pub(super) fn add_to(self, head: &mut StoredHead) -> Result<(), RecordError> {
@@ -78,7 +85,7 @@ impl HeadV3 {
     }
 }
 
-fn place(occurred_at: Option<u64>, stamp: Timestamp) -> Result<Place, RecordError> {
+pub(super) fn place(occurred_at: Option<u64>, stamp: Timestamp) -> Result<Place, RecordError> {
     let occurred_at = occurred_at.map(UnixNanos::new);
     Some(Place::new(occurred_at, stamp)).filter(|place| place.occurred_at() == occurred_at).ok_or(RecordError::Stamps)
 }

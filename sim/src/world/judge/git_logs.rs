@@ -43,6 +43,8 @@ impl Judge {
             200 => Some(Shown {
                 token: text(&answer.body, "committed_version"),
                 status: text(&answer.body, "status"),
+                title: answer.body["title"].as_str().map(str::to_owned),
+                url: answer.body["url"].as_str().map(str::to_owned),
                 history: history?.iter().map(entry).collect(),
                 refs: refs_of(&answer.body),
             }),
@@ -98,5 +100,8 @@ impl Judge {
 }
 
 fn lines_of(log: &GitLog) -> impl Iterator<Item = String> {
-    log.commits.iter().rev().map(|commit| format!("{}\n", commit.transition(&log.artifact, Dating::Timed)))
+    let posts = log.commits.iter().rev().flat_map(|commit| {
+        [commit.title_transition(&log.artifact), Some(commit.transition(&log.artifact, Dating::Timed))]
+    });
+    posts.flatten().map(|post| format!("{post}\n"))
 }

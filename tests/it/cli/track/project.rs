@@ -99,10 +99,10 @@ impl Project {
         items.iter().map(|item| format!("{}={}", string(&item["artifact_id"]), string(&item["status"]))).collect()
     }
 
-    /// A field of each transition of an artifact, oldest first.
+    /// A field of each transition with a status, oldest first.
     pub(super) fn history(&self, artifact: &str, field: &str) -> Vec<String> {
         let items = run(&self.node.url, &["history", artifact, "--all"]).lines();
-        items.iter().rev().map(|item| string(&item[field])).collect()
+        items.iter().rev().filter(|item| item["callback"] != true).map(|item| string(&item[field])).collect()
     }
 }
 

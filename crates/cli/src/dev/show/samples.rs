@@ -44,7 +44,7 @@ const OTHERS: [(&str, &str, Option<u64>); 2] = [
 ];
 
 /// The artifact whose pull request is opened twice, on both sides of a partition.
-const CONTESTED: &str = "spec-remember-device";
+pub(super) const CONTESTED: &str = "spec-remember-device";
 
 /// Writes the directives, unless an earlier demo has.
 pub(super) async fn write_directives(client: &Client) -> Result<(), Error> {

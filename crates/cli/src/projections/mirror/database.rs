@@ -36,7 +36,7 @@ const UNFILLED: &str = "unfilled";
 pub(super) type Found = (String, State);
 
 pub(super) enum State {
-    Projected(Projection),
+    Projected(Box<Projection>),
     /// With its version, if the node tells it.
     Retired(Option<String>),
     /// It has not reached that node, or belongs to another tenant.
@@ -176,11 +176,16 @@ fn migrate(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         return Ok(());
     }
     // The output of `--migration` may have been applied to the file, and SQLite cannot add a column only if it is missing.
-    let column = "SELECT count(*) FROM pragma_table_info('artifact_projections') WHERE name = 'occurred_at'";
-    let has_column: bool = transaction.query_row(column, [], |row| row.get(0))?;
-    let applied = if has_column { known.max(migrations::WITH_OCCURRED_AT) } else { known };
+    let mut names = transaction.prepare("SELECT name FROM pragma_table_info('artifact_projections')")?;
+    let present: Vec<String> = names.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+    let mut applied = known;
+    for (number, columns) in migrations::ADDED_COLUMNS {
+        if columns.iter().all(|column| present.iter().any(|name| name == column)) {
+            applied = applied.max(number);
+        }
+    }
     transaction.execute_batch(&migrations::after(applied))?;
-    note(transaction, UNFILLED, Some("occurred_at"))?;
+    note(transaction, UNFILLED, Some("yes"))?;
     note(transaction, POSITION, None)?;
     note(transaction, MIGRATIONS, Some(&migrations::LATEST.to_string()))
 }
@@ -190,7 +195,11 @@ fn inode(file: &Path) -> Option<(u64, u64)> {
 }
 
 fn cannot(what: &str, file: &Path, error: &rusqlite::Error) -> Failure {
-    let detail = format!("cannot {what} {}: {error}", file.display());
+    let mut detail = format!("cannot {what} {}: {error}", file.display());
+    // SQLite has no code for this error.
+    if detail.contains("duplicate column name") {
+        detail.push_str(". The mirror needs that name now: rename your own column of artifact_projections");
+    }
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked | ErrorCode::DiskFull) => Failure::Passing { detail },
         _ => Failure::Config { detail },
@@ -228,11 +237,8 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqli
     let known: Option<String> = versions.query_row([artifact], |row| row.get(0))?;
     let is_outdated = |version: &str| known.as_ref().is_some_and(|known| is_older(version, known));
     match state {
-        State::Projected(Projection { committed_version: version, .. }) | State::Retired(Some(version))
-            if is_outdated(version) =>
-        {
-            Ok(false)
-        }
+        State::Projected(projection) if is_outdated(&projection.committed_version) => Ok(false),
+        State::Retired(Some(version)) if is_outdated(version) => Ok(false),
         State::Projected(projection) => replace(transaction, projection).map(|()| true),
         State::Retired(Some(version)) => {
             let put = "INSERT OR REPLACE INTO plimsoll_mirror_retired (artifact_id, version) VALUES (?1, ?2)";
@@ -248,23 +254,36 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State) -> rusqli
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
 // as users may add some of their own.
 fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
-    let Projection { artifact_id, status, transition_id, occurred_at, committed_version, updated_at, produced_refs } =
-        projection;
+    let Projection {
+        artifact_id, transition_id, committed_version, updated_at, occurred_at, since, title, url, ..
+    } = projection;
     let mut put = transaction.prepare_cached(
-        "INSERT INTO artifact_projections (artifact_id, status, transition_id, committed_version, updated_at, occurred_at)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO UPDATE SET
+        "INSERT INTO artifact_projections
+         (artifact_id, status, transition_id, committed_version, updated_at, occurred_at, since, title, url)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9) ON CONFLICT DO UPDATE SET
          status = excluded.status, transition_id = excluded.transition_id, occurred_at = excluded.occurred_at,
-         committed_version = excluded.committed_version, updated_at = excluded.updated_at",
+         committed_version = excluded.committed_version, updated_at = excluded.updated_at,
+         since = excluded.since, title = excluded.title, url = excluded.url",
     )?;
-    let status = without_control(status);
-    put.execute(params![artifact_id, status, transition_id, committed_version, updated_at, occurred_at])?;
+    let status = without_control(&projection.status);
+    put.execute(params![
+        artifact_id,
+        status,
+        transition_id,
+        committed_version,
+        updated_at,
+        occurred_at,
+        since,
+        title,
+        url
+    ])?;
     forget_refs(transaction, artifact_id)?;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_produced_refs (artifact_id, target_repo, idempotency_key, kind, number, url, created_at)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT DO UPDATE SET
          kind = excluded.kind, number = excluded.number, url = excluded.url, created_at = excluded.created_at",
     )?;
-    for produced in produced_refs {
+    for produced in &projection.produced_refs {
         match produced {
             ProducedRef::Pending { target_repo, idempotency_key } => {
                 let none = None::<String>;
@@ -291,8 +310,8 @@ fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<boo
     let time = updated_at.as_deref().and_then(UnixNanos::parse);
     let after = time.map(|time| UnixNanos::new(time.get() + 1).to_text());
     transaction.execute(
-        "UPDATE artifact_projections SET status = NULL, occurred_at = NULL, committed_version = NULL, updated_at = ?2
-         WHERE artifact_id = ?1",
+        "UPDATE artifact_projections SET status = NULL, occurred_at = NULL, since = NULL, title = NULL, url = NULL,
+         committed_version = NULL, updated_at = ?2 WHERE artifact_id = ?1",
         params![artifact, after],
     )?;
     forget_refs(transaction, artifact)?;

@@ -1,7 +1,7 @@
 //! The SQL that makes the tables. A migration that was released stays as it is: databases have it already.
 
 /// Each is for who has all before it.
-const MIGRATIONS: [&str; 2] = [TABLES, OCCURRED_AT];
+const MIGRATIONS: [&str; 3] = [TABLES, OCCURRED_AT, TITLES];
 
 const TABLES: &str = "\
 -- An artifact that is retired has a row without a status.
@@ -30,8 +30,15 @@ const OCCURRED_AT: &str = "\
 ALTER TABLE artifact_projections ADD COLUMN occurred_at TEXT;
 ";
 
-/// The number of the migration that adds `occurred_at`.
-pub(super) const WITH_OCCURRED_AT: usize = 2;
+const TITLES: &str = "\
+-- Since when the artifact has its status, its title, and the address of its document.
+ALTER TABLE artifact_projections ADD COLUMN since TEXT;
+ALTER TABLE artifact_projections ADD COLUMN title TEXT;
+ALTER TABLE artifact_projections ADD COLUMN url TEXT;
+";
+
+/// The migrations that add columns to `artifact_projections`, by their numbers, each with its columns.
+pub(super) const ADDED_COLUMNS: [(usize, &[&str]); 2] = [(2, &["occurred_at"]), (3, &["since", "title", "url"])];
 
 /// How many there are.
 pub(super) const LATEST: usize = MIGRATIONS.len();

@@ -1,14 +1,15 @@
 //! What `track` tells: progress and remarks on the error output, and one line as its answer.
 
 use indicatif::ProgressBar;
+use plimsoll_domain::documents::Field;
+use plimsoll_domain::tracking::{Cause, Difference, MetadataTransition, Skipped, StatusTransition, Timelines};
 use serde::Serialize;
 use serde_json::json;
 
 use super::TrackArguments;
-use super::plan::{Difference, Remedy, Transition};
-use super::timeline::Skipped;
 use crate::failure::Failure;
-use crate::printer::Printer;
+use crate::printer::table::to_the_second;
+use crate::printer::{Lines, Printer, shell_word};
 
 pub(super) struct Report<'a> {
     arguments: &'a TrackArguments,
@@ -26,8 +27,10 @@ pub(super) struct Totals {
     pub(super) artifacts: usize,
     /// The changes of a status in git.
     pub(super) transitions: usize,
-    /// The transitions that the store did not have, corrections included.
+    /// The changes that the store did not have, corrections included.
     pub(super) new: usize,
+    /// The artifacts that got a new title or URL.
+    pub(super) titles: usize,
     pub(super) without_status: usize,
     pub(super) skipped: usize,
     /// The artifacts that are left with another status than their file.
@@ -51,7 +54,61 @@ impl<'a> Report<'a> {
         );
     }
 
-    pub(super) fn files(&mut self, without_status: &[String], skipped: &[Skipped]) {
+    pub(super) fn unmatched(&mut self, pathspec: &str) {
+        let value = json!({"kind": "unmatched", "pathspec": pathspec});
+        self.printer.remark_or(&value, || format!("plimsoll: no file in the history matches {}", shell_word(pathspec)));
+    }
+
+    pub(super) fn field(&mut self, field: &Field) {
+        self.printer.remark_or(&json!({"kind": "field", "field": field.as_str()}), || {
+            format!("Reading the field \"{field}\", which more documents have than a status. --field chooses another.")
+        });
+    }
+
+    pub(super) fn no_status_at_all(&mut self, field: &Field, likeliest: Option<&Field>) {
+        let value = json!({"kind": "no_field", "field": field.as_str(), "likeliest": likeliest.map(Field::as_str)});
+        let advice = likeliest.map(|likeliest| format!(" Try --field {}", shell_word(likeliest.as_str())));
+        self.printer.remark_or(&value, || {
+            format!(
+                "plimsoll: no document has a field, section or table row \"{field}\".{}",
+                advice.unwrap_or_default()
+            )
+        });
+    }
+
+    pub(super) fn off_the_default_branch(&mut self, default_branch: &str) {
+        self.printer.remark_or(&json!({"kind": "other_branch", "default_branch": default_branch}), || {
+            let option = shell_word(default_branch);
+            format!("plimsoll: warning: HEAD is not on {default_branch}, and everybody sees its statuses. To track only what is merged, add --branch {option}")
+        });
+    }
+
+    pub(super) fn titles_await_upgrade(&mut self) {
+        self.printer.remark_or(&json!({"kind": "titles_need_upgrade"}), || {
+            "plimsoll: the statuses are posted, but titles and links need all nodes to be upgraded. A later run posts them."
+        });
+    }
+
+    /// Names artifacts that are no documents.
+    pub(super) fn leftovers(&mut self, ids: &[&String]) {
+        if ids.is_empty() {
+            return;
+        }
+        let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
+        let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
+        let command = format!("plimsoll delete {end_of_options}{}", words.join(" "));
+        self.printer.remark_or(&json!({"kind": "leftovers", "artifact_ids": ids, "command": command}), || {
+            let lead = "The store has templates, or former names of files that have moved. To retire them:";
+            Lines::from_iter([lead.to_owned(), format!("  {command}")])
+        });
+    }
+
+    pub(super) fn files(&mut self, Timelines { without_status, lost_status, skipped, .. }: &Timelines) {
+        for path in lost_status {
+            let value = json!({"kind": "lost_status", "path": path});
+            self.printer
+                .remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
+        }
         for path in without_status.iter().filter(|_| self.arguments.verbose) {
             self.printer.remark_or(&json!({"kind": "without_status", "path": path}), || format!("{path}: no status"));
         }
@@ -65,44 +122,63 @@ impl<'a> Report<'a> {
         }
     }
 
-    pub(super) fn new_transition(&mut self, Transition { artifact, id, status, time }: &Transition) {
+    pub(super) fn new_transition(&mut self, StatusTransition { artifact, id, status, time }: &StatusTransition) {
         if self.arguments.verbose || self.arguments.dry_run {
             let time = time.to_text();
             let value = json!({
                 "kind": "new", "artifact_id": artifact, "transition_id": id, "status": status, "occurred_at": time,
             });
-            let second = time.split('.').next().unwrap_or_default();
-            self.printer.remark_or(&value, || format!("{second}Z  {artifact}: {status}"));
+            self.printer.remark_or(&value, || format!("{}  {artifact}: {status}", to_the_second(&time)));
         }
     }
 
-    pub(super) fn conclude(self, differences: &[Difference], totals: &Totals) -> Result<(), Failure> {
-        self.progress.0.finish_and_clear();
-        for Difference { artifact, in_git, winner, remedy } in differences {
+    pub(super) fn new_title(&mut self, MetadataTransition { artifact, id, title, url, time }: &MetadataTransition) {
+        if self.arguments.verbose || self.arguments.dry_run {
+            let time = time.to_text();
             let value = json!({
-                "kind": "different", "artifact_id": artifact, "status_in_git": in_git,
-                "status": winner.as_ref().map(|winner| &winner.status),
-                "transition_id": winner.as_ref().map(|winner| &winner.id),
+                "kind": "title", "artifact_id": artifact, "transition_id": id, "title": title, "url": url, "occurred_at": time,
             });
-            self.printer.remark_or(&value, || match (winner, remedy) {
-                (None, _) => format!("{artifact}: {in_git:?} in git, but retired in the store; see plimsoll undelete"),
-                (Some(Transition { status, id, .. }), Remedy::None) => {
-                    format!("{artifact}: {in_git:?} in git, but {status:?} in the store, by another writer ({id})")
-                }
-                (Some(winner), _) => format!("{artifact}: {in_git:?} in git, but {:?} in the store", winner.status),
-            });
+            let parts =
+                [title.as_ref().map(|title| format!("title {title:?}")), url.as_ref().map(|url| format!("link {url}"))];
+            let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+            self.printer.remark_or(&value, || format!("{}  {artifact}: {parts}", to_the_second(&time)));
         }
-        if differences.iter().any(|difference| matches!(difference.remedy, Remedy::Force(_))) {
-            self.printer.remark(
-                "If this checkout is old, the store is right. After a force push or with another --field, add --force.",
-            );
+    }
+
+    fn difference(&mut self, Difference { artifact, in_git, cause }: &Difference) {
+        let (winner, in_store) = match cause {
+            Cause::Retired => (None, "retired in the store; see plimsoll undelete".to_owned()),
+            Cause::OtherHistory(winner) => (Some(winner), format!("{:?} in the store", winner.status)),
+            Cause::OtherWriter(winner) => {
+                (Some(winner), format!("{:?} in the store, by another writer ({})", winner.status, winner.id))
+            }
+        };
+        let value = json!({
+            "kind": "different", "artifact_id": artifact, "status_in_git": in_git,
+            "status": winner.map(|winner| &winner.status), "transition_id": winner.map(|winner| &winner.id),
+        });
+        self.printer.remark_or(&value, || format!("{artifact}: {in_git:?} in git, but {in_store}"));
+    }
+
+    pub(super) fn conclude(mut self, differences: &[Difference], totals: &Totals) -> Result<(), Failure> {
+        self.progress.0.finish_and_clear();
+        for difference in differences {
+            self.difference(difference);
+        }
+        if differences.iter().any(|difference| matches!(difference.cause, Cause::OtherHistory(_))) {
+            self.printer.remark("If this checkout is old, the store is right. After a force push, add --force.");
         }
         let mut value = json!(totals);
         value["dry_run"] = self.arguments.dry_run.into();
-        let Totals { artifacts, transitions, new, .. } = *totals;
+        let Totals { artifacts, transitions, new, titles, .. } = *totals;
+        let titles = if titles == 0 { String::new() } else { format!(", {}", counted(titles, "new title")) };
         let end = if self.arguments.dry_run { " (dry run: nothing was posted)" } else { "" };
         self.printer.answer(&value, || {
-            format!("{}, {}, {new} new{end}", counted(artifacts, "artifact"), counted(transitions, "transition"))
+            format!(
+                "{}, {}, {new} new{titles}{end}",
+                counted(artifacts, "artifact"),
+                counted(transitions, "transition")
+            )
         })
     }
 }

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use plimsoll_client::wire::http::v1::{BatchBody, HistoryEntry, NewTransition};
+use plimsoll_client::wire::http::v1::{BatchBody, HistoryEntry, NewTransition, Retirement};
 use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Error, PageQuery, UnixNanos};
+use plimsoll_domain::tracking::{History, MetadataTransition, Retired, StatusTransition, Stored};
 
-use super::plan::{Answer, Stored, Transition};
 use super::report::Progress;
 use crate::failure::Failure;
+use crate::projections::history::happened_at;
 
 /// Few enough for progress to show, and enough to hide the round trips.
 const BATCH_LINES: usize = 2_000;
@@ -29,68 +30,142 @@ pub(super) struct Store<'a> {
     pub(super) progress: Progress,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum TitlesPosted {
+    All,
+    /// A member of the cluster has a release without titles.
+    NotBeforeUpgrade,
+}
+
+/// Why a batch has stopped.
+enum Stop {
+    Request(Error),
+    Refused { artifact: String, problem: Box<Problem> },
+    Other(Failure),
+}
+
 impl Store<'_> {
     /// What the node has of each artifact, also of unknown ones.
-    pub(super) async fn read(
+    pub(super) async fn read(&self, artifacts: Vec<&str>) -> Result<BTreeMap<String, Stored>, Failure> {
+        self.read_each(artifacts, async |artifact| self.history(artifact).await).await
+    }
+
+    /// The latest retirement of each artifact, also if it has come back since.
+    pub(super) async fn read_retirements(
         &self,
-        artifacts: impl Iterator<Item = &str>,
-    ) -> Result<BTreeMap<String, Stored>, Failure> {
-        let artifacts: Vec<&str> = artifacts.collect();
+        artifacts: Vec<&str>,
+    ) -> Result<BTreeMap<String, Option<Retired>>, Failure> {
+        let read = async |artifact: &str| {
+            let page =
+                match self.client.hidden_history(artifact, &PageQuery { limit: Some(PAGE_ITEMS), page: None }).await {
+                    Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(None),
+                    page => page?,
+                };
+            Ok(page.retirement.map(|retirement| retired(&retirement, history_of(artifact, page.items))))
+        };
+        self.read_each(artifacts, read).await
+    }
+
+    async fn read_each<Found>(
+        &self,
+        artifacts: Vec<&str>,
+        read: impl AsyncFn(&str) -> Result<Found, Error>,
+    ) -> Result<BTreeMap<String, Found>, Failure> {
         self.progress.begin("reading the store", artifacts.len());
-        let reads = stream::iter(artifacts).map(|artifact| async move {
-            match self.history(artifact).await {
-                Ok(stored) => Ok((artifact.to_owned(), stored)),
-                Err(error) => {
-                    let is_old = error.kind() == Some(Kind::BadRequest) && self.is_of_an_old_release().await;
-                    let tried = format!("read the history of {artifact:?}");
-                    Err(Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| OLD_RELEASE.into()) })
-                }
+        let reads = stream::iter(artifacts).map(async |artifact| match read(artifact).await {
+            Ok(found) => Ok((artifact.to_owned(), found)),
+            Err(error) => {
+                let is_old = error.kind() == Some(Kind::BadRequest) && self.is_of_an_old_release().await;
+                let tried = format!("read the history of {artifact:?}");
+                Err(Failure::Request { tried, error: Box::new(error), hint: is_old.then(|| OLD_RELEASE.into()) })
             }
         });
         reads.buffer_unordered(READS_AT_ONCE_MAX).inspect(|_| self.progress.advance(1)).try_collect().await
     }
 
     async fn history(&self, artifact: &str) -> Result<Stored, Error> {
-        let (mut stored, mut query) = (Stored::default(), PageQuery { limit: Some(PAGE_ITEMS), page: None });
+        let (mut entries, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS), page: None });
         loop {
             let page = match self.client.history_even_if_retired(artifact, &query).await {
-                Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(stored),
+                Err(error) if error.kind() == Some(Kind::NotProjected) => return Ok(Stored::default()),
                 page => page?,
             };
-            stored.retired_at = page.retirement.and_then(|retirement| UnixNanos::from_rfc3339(&retirement.retired_at));
-            let entries = page.items.into_iter().filter(|entry| !entry.callback);
-            stored.history.extend(entries.map(|entry| transition(artifact, entry)));
+            entries.extend(page.items);
             query.page = page.next;
             if query.page.is_none() {
-                return Ok(stored);
+                let history = history_of(artifact, entries);
+                return Ok(match page.retirement {
+                    Some(retirement) => {
+                        Stored { visible: History::default(), retired: Some(retired(&retirement, history)) }
+                    }
+                    None => Stored { visible: history, retired: None },
+                });
             }
         }
     }
 
-    /// Returns an answer for each transition, or fails at the first that is refused.
-    pub(super) async fn post(&self, transitions: &[Transition]) -> Result<Vec<Answer>, Failure> {
+    /// Returns for each transition whether it is new, or fails at the first that is refused.
+    pub(super) async fn post(&self, transitions: &[StatusTransition]) -> Result<Vec<bool>, Failure> {
+        let body = |StatusTransition { artifact, id, status, time }: &StatusTransition| {
+            NewTransition::new(artifact, id, status).occurred_at(time.to_text())
+        };
+        match self.post_batches(&transitions.iter().map(body).collect::<Vec<_>>()).await {
+            Ok(are_new) => Ok(are_new),
+            Err(stop) => Err(self.failure("status", stop).await),
+        }
+    }
+
+    pub(super) async fn post_titles(&self, transitions: &[MetadataTransition]) -> Result<TitlesPosted, Failure> {
+        let body = |MetadataTransition { artifact, id, title, url, time }: &MetadataTransition| {
+            let mut body = NewTransition::without_status(artifact, id).occurred_at(time.to_text());
+            (body.title, body.url) = (title.clone(), url.clone());
+            body
+        };
+        // The node itself may be the old member. Title and URL are valid, so it can only refuse them as unknown fields.
+        let needs_upgrade = |problem: &Problem| {
+            problem.known_kind() == Some(Kind::UpgradeNeeded)
+                || matches!(problem.field.as_deref(), Some("title" | "url"))
+        };
+        match self.post_batches(&transitions.iter().map(body).collect::<Vec<_>>()).await {
+            Ok(_) => Ok(TitlesPosted::All),
+            Err(Stop::Request(error)) if error.problem().is_some_and(needs_upgrade) => {
+                Ok(TitlesPosted::NotBeforeUpgrade)
+            }
+            Err(Stop::Refused { problem, .. }) if needs_upgrade(&problem) => Ok(TitlesPosted::NotBeforeUpgrade),
+            Err(stop) => Err(self.failure("title", stop).await),
+        }
+    }
+
+    async fn post_batches(&self, transitions: &[NewTransition]) -> Result<Vec<bool>, Stop> {
         self.progress.begin("posting", transitions.len());
-        let mut answers = Vec::with_capacity(transitions.len());
+        let mut are_new = Vec::with_capacity(transitions.len());
         for batch in transitions.chunks(BATCH_LINES) {
-            let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>()?;
-            let results = self.client.post_batch(&lines).await.map_err(|failure| {
-                let hint = (failure.error.kind() == Some(Kind::UpgradeNeeded)).then(|| OLD_RELEASE.into());
-                Failure::Request { tried: "post the transitions".to_owned(), error: Box::new(failure.error), hint }
-            })?;
+            let lines: Vec<Bytes> = batch.iter().map(line).collect::<Result<_, _>>().map_err(Stop::Other)?;
+            let results = self.client.post_batch(&lines).await.map_err(|failure| Stop::Request(failure.error))?;
             for (transition, result) in batch.iter().zip(results) {
-                match result.body {
-                    BatchBody::Accepted(body) => {
-                        answers.push(Answer { is_new: result.status == 201, is_superseded: body.superseded });
-                    }
-                    BatchBody::Problem(problem) => return Err(self.refusal(transition, problem).await),
+                if let BatchBody::Problem(problem) = result.body {
+                    return Err(Stop::Refused { artifact: transition.artifact_id.clone(), problem: Box::new(problem) });
                 }
+                are_new.push(result.status == 201);
             }
             self.progress.advance(batch.len());
         }
-        Ok(answers)
+        Ok(are_new)
     }
 
-    async fn refusal(&self, transition: &Transition, problem: Problem) -> Failure {
+    /// `what` is the status or the title.
+    async fn failure(&self, what: &str, stop: Stop) -> Failure {
+        match stop {
+            Stop::Request(error) => {
+                let hint = (error.kind() == Some(Kind::UpgradeNeeded)).then(|| OLD_RELEASE.into());
+                Failure::Request { tried: "post the transitions".to_owned(), error: Box::new(error), hint }
+            }
+            Stop::Refused { artifact, problem } => self.refusal(&format!("the {what} of {artifact:?}"), *problem).await,
+            Stop::Other(failure) => failure,
+        }
+    }
+
+    async fn refusal(&self, what: &str, problem: Problem) -> Failure {
         let advice = match (problem.known_kind(), problem.field.as_deref()) {
             (Some(Kind::UpgradeNeeded), _) => Some(OLD_RELEASE),
             (_, Some("occurred_at")) if self.is_of_an_old_release().await => Some(OLD_RELEASE),
@@ -100,7 +175,7 @@ impl Store<'_> {
             _ => None,
         };
         let advice = advice.map(|advice| format!(". {advice}")).unwrap_or_default();
-        let detail = format!("cannot post the status of {:?}: {}{advice}", transition.artifact, problem.detail);
+        let detail = format!("cannot post {what}: {}{advice}", problem.detail);
         Failure::Input(Problem { detail, ..problem })
     }
 
@@ -111,13 +186,31 @@ impl Store<'_> {
     }
 }
 
-fn transition(artifact: &str, entry: HistoryEntry) -> Transition {
-    let time = entry.occurred_at.as_deref().or_else(|| entry.stamp.get(..UnixNanos::TEXT_BYTES));
-    let time = time.and_then(UnixNanos::from_rfc3339).unwrap_or_default();
-    Transition { artifact: artifact.to_owned(), id: entry.transition_id, status: entry.status, time }
+fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
+    let mut history = History::default();
+    for entry in entries {
+        let time = UnixNanos::from_rfc3339(happened_at(&entry)).unwrap_or_default();
+        let HistoryEntry { transition_id: id, status, title, url, callback, .. } = entry;
+        if title.is_some() || url.is_some() {
+            history.metadata.push(MetadataTransition {
+                artifact: artifact.to_owned(),
+                id: id.clone(),
+                title,
+                url,
+                time,
+            });
+        }
+        if !callback {
+            history.statuses.push(StatusTransition { artifact: artifact.to_owned(), id, status, time });
+        }
+    }
+    history
 }
 
-fn line(Transition { artifact, id, status, time }: &Transition) -> Result<Bytes, Failure> {
-    let body = NewTransition::new(artifact, id, status).occurred_at(time.to_text());
-    Ok(serde_json::to_vec(&body).context("cannot write a transition as JSON")?.into())
+fn retired(retirement: &Retirement, hidden: History) -> Retired {
+    Retired { at: UnixNanos::from_rfc3339(&retirement.retired_at).unwrap_or_default(), hidden }
+}
+
+fn line(transition: &NewTransition) -> Result<Bytes, Failure> {
+    Ok(serde_json::to_vec(transition).context("cannot write a transition as JSON")?.into())
 }

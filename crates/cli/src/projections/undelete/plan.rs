@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_client::{PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, UnixNanos};
+use plimsoll_domain::tracking::UNDELETE_PREFIX;
 
 use super::super::retired::{Life, key_of};
-use super::ID_PREFIX;
 use crate::failure::Failure;
 
 /// 128 bits of a digest.
@@ -26,11 +26,16 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn of(life: &Life) -> Result<Self, Failure> {
-        let Life { retirement, status, refs, .. } = life;
+        let Life { retirement, status, title, url, refs, .. } = life;
         let retired_at = UnixNanos::parse(&retirement.retired_at).context("the retirement has no time")?;
         let content = serde_json::to_vec(&(&retirement.artifact_id, &retirement.stamp, status, refs));
-        let digest = blake3::hash(&content.context("cannot write the refs as JSON")?).to_hex();
-        let name = format!("{ID_PREFIX}{}", &digest[..NAME_DIGITS]);
+        let mut content = content.context("cannot write the refs as JSON")?;
+        // Without title and URL, the ids are those of earlier releases.
+        if title.is_some() || url.is_some() {
+            content.extend(serde_json::to_vec(&(title, url)).context("cannot write the title as JSON")?);
+        }
+        let digest = blake3::hash(&content).to_hex();
+        let name = format!("{UNDELETE_PREFIX}{}", &digest[..NAME_DIGITS]);
         let parts = parts(refs);
         let count = parts.len();
         let mut transitions = (1..).zip(parts).map(|(number, refs)| {
@@ -42,7 +47,8 @@ impl Plan {
             transition.committed_version = Some(format!("{}/{:016x}", retirement.stamp, 0));
             transition
         });
-        let first = transitions.next().expect("there is a part even without refs");
+        let mut first = transitions.next().expect("there is a part even without refs");
+        (first.title, first.url) = (title.clone(), url.clone());
         let rest = transitions.collect();
         Ok(Self { name, first, rest })
     }

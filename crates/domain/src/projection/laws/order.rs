@@ -1,5 +1,5 @@
-//! The law of `occurred_at`: if the transitions of an artifact all have different times, then, with the same retirements, its status does not
-//! depend on the order, the node, the repetition or the time of the posts.
+//! The law of `occurred_at`: if the transitions of an artifact all have different times, then, with the same retirements, its status, title
+//! and URL do not depend on the order, the node, the repetition or the time of the posts.
 //!
 //! Three nodes judge posts, stamp them, exchange facts and purge. The expected status is read from the log, without any of the merge.
 
@@ -37,12 +37,23 @@ enum Form {
     Callback,
     /// The original with its ref resolved.
     Resolved,
+    /// The commit's title, under an id of its own and without a status.
+    Title,
+}
+
+/// Every second commit changes the title, and every third the URL.
+fn title_at(time: u64) -> Option<String> {
+    (time / GAP).is_multiple_of(2).then(|| format!("Title {time}"))
+}
+
+fn url_at(time: u64) -> Option<String> {
+    (time / GAP).is_multiple_of(3).then(|| format!("https://forge.example/{time}"))
 }
 
 /// Entries, each with the steps until the next.
 fn logs() -> impl Strategy<Value = Vec<(Entry, Vec<Step>)>> {
     let node = || 0..NODES;
-    let form = prop_oneof![4 => Just(Form::Original), 1 => Just(Form::Callback), 1 => Just(Form::Resolved)];
+    let form = prop_oneof![4 => Just(Form::Original), 1 => Just(Form::Callback), 1 => Just(Form::Resolved), 2 => Just(Form::Title)];
     let step = prop_oneof![
         6 => (node(), any::<Index>(), form).prop_map(|(node, commit, form)| Step::Post { node, commit, form }),
         3 => (node(), node(), picks()).prop_map(|(from, to, picks)| Step::Tell { from, to, picks }),
@@ -50,6 +61,18 @@ fn logs() -> impl Strategy<Value = Vec<(Entry, Vec<Step>)>> {
     ];
     let entry = prop_oneof![3 => Just(Entry::Commit), 1 => Just(Entry::Retirement)];
     prop::collection::vec((entry, prop::collection::vec(step, 0..12)), 1..10)
+}
+
+/// `None` for the title of a commit that changes none.
+fn transition(time: u64, form: Form) -> Option<Transition> {
+    let resolution = (form != Form::Original).then(|| (time, "u".into(), "2026-04-22T18:04:11Z".into()));
+    let refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: format!("k-{time}"), resolution }];
+    let (id, status, refs, metadata) = match form {
+        Form::Callback => (format!("callback-{time}"), None, refs, Metadata::parse(None, None)),
+        Form::Title => (format!("title-{time}"), None, Vec::new(), Metadata::parse(Some(title_at(time)?), None)),
+        _ => (format!("t-{time}"), Some(format!("s-{time}")), refs, Metadata::parse(None, url_at(time))),
+    };
+    Some(Transition::parse_with_metadata("spec".into(), id, status, refs, metadata.unwrap()).unwrap())
 }
 
 struct Node {
@@ -66,21 +89,15 @@ impl Node {
 
     /// Posts the commit of a time. A callback can be refused.
     fn post(&mut self, now: UnixNanos, time: u64, form: Form) {
-        let number = (form != Form::Original).then_some(time);
-        let (id, status) = match form {
-            Form::Callback => (format!("callback-{time}"), None),
-            _ => (format!("t-{time}"), Some(format!("s-{time}"))),
-        };
-        let resolution = number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into()));
-        let refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: format!("k-{time}"), resolution }];
-        let transition = Transition::parse_any("spec".into(), id, status, refs).unwrap();
+        let Some(transition) = transition(time, form) else { return };
         let occurred_at = (form != Form::Callback).then_some(UnixNanos::new(time));
         let fact = Fact { occurred_at, ..Fact::new(Body::Transition(transition.clone()), self.clock.stamp(now)) };
         let (submission, replica) = (Submission { transition, occurred_at, after: None }, &self.replica);
         match judge(&submission, &Expectation::Any, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {
             Ok(Verdict::Repeat) => {}
             Ok(_) => drop(self.replica.receive(&fact)),
-            Err(Refusal::UnknownPendingRef { .. } | Refusal::HiddenRef { .. }) if form != Form::Original => {}
+            Err(Refusal::UnknownPendingRef { .. } | Refusal::HiddenRef { .. })
+                if matches!(form, Form::Callback | Form::Resolved) => {}
             Err(refusal) => panic!("{submission:?}: {refusal}"),
         }
     }
@@ -103,8 +120,8 @@ struct World {
     now: u64,
     /// The times of the commits so far.
     commits: Vec<u64>,
-    /// The time of the latest commit, unless a retirement has followed it.
-    current: Option<u64>,
+    /// The times of the commits since the latest retirement.
+    current: Vec<u64>,
 }
 
 impl World {
@@ -117,10 +134,10 @@ impl World {
         self.now = (self.now + 1).next_multiple_of(GAP);
         if entry == Entry::Commit {
             self.commits.push(self.now);
-            self.current = Some(self.now);
+            self.current.push(self.now);
         } else if let Some(node) = self.nodes.iter_mut().find(|node| node.replica.projection.is_visible()) {
             node.replica.receive(&Fact::new(Body::Tombstone(artifact()), node.clock.stamp(UnixNanos::new(self.now))));
-            self.current = None;
+            self.current.clear();
         }
     }
 
@@ -158,9 +175,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn the_status_is_that_of_the_log_however_it_is_posted(log in logs(), last_posts in prop::collection::vec(0..NODES, 10)) {
+    fn status_title_and_url_are_those_of_the_log_however_it_is_posted(log in logs(), last_posts in prop::collection::vec(0..NODES, 10)) {
         let nodes = (0..NODES).map(Node::new).collect();
-        let mut world = World { nodes, now: 0, commits: Vec::new(), current: None };
+        let mut world = World { nodes, now: 0, commits: Vec::new(), current: Vec::new() };
         for (entry, steps) in &log {
             world.append(*entry);
             steps.iter().for_each(|step| world.take(step));
@@ -168,12 +185,15 @@ proptest! {
         // No commit is lost for good: each is posted once more, the oldest last.
         for (commit, node) in world.commits.clone().into_iter().rev().zip(last_posts) {
             let now = world.tick();
+            world.nodes[node].post(now, commit, Form::Title);
             world.nodes[node].post(now, commit, Form::Original);
         }
         world.settle();
         for node in &world.nodes {
             let status = node.replica.projection.winner.as_ref().map(|winner| winner.status.to_string());
-            prop_assert_eq!(status, world.current.map(|time| format!("s-{time}")));
+            prop_assert_eq!(status, world.current.last().map(|time| format!("s-{time}")));
+            let latest = |value_at: fn(u64) -> Option<String>| world.current.iter().rev().find_map(|time| value_at(*time));
+            prop_assert_eq!(node.replica.projection.metadata(), Metadata::parse(latest(title_at), latest(url_at)).unwrap());
             prop_assert_eq!(&node.replica, &world.nodes[0].replica);
         }
     }

@@ -94,8 +94,10 @@ async fn of_artifacts(
             continue;
         }
         seen.insert(artifact.clone());
+        let title = app.projections.summary(tenant, &artifact).await?.and_then(|summary| summary.metadata.title);
         items.push(Activity {
             kind: kind.to_string(),
+            title: title.map(String::from),
             name: artifact.into(),
             state,
             at: fact.first.time.to_text(),

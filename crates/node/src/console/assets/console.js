@@ -14,7 +14,10 @@ function age(seconds) {
   if (seconds < 60) return `${seconds} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
   if (seconds < 86400) return `${Math.floor(seconds / 3600)} h`;
-  return seconds < 2 * 86400 ? "1 day" : `${Math.floor(seconds / 86400)} days`;
+  if (seconds < 2 * 86400) return "1 day";
+  if (seconds < 60 * 86400) return `${Math.floor(seconds / 86400)} days`;
+  const months = Math.floor(seconds / 2628000);
+  return months < 24 ? `${Math.max(2, months)} months` : `${Math.floor(months / 12)} years`;
 }
 
 // A time of more than a week ago keeps the date that the node has written.

@@ -1,13 +1,15 @@
-//! One artifact: its conflicts, its pull requests, and its history. Of a retired one, its retirement and its history.
+//! One artifact: its time in each status, its conflicts, its pull requests, and its history. Of a retired one, its retirement and its history.
 
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
+use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryEntry, HistoryPage, ProducedRef, Projection, Retirement};
 
+use super::stays;
 use crate::console::api::Read;
-use crate::console::context::{Context, time_of};
+use crate::console::context::{Context, date, happened_at, time_of};
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
 use crate::console::{parts, words};
@@ -28,14 +30,19 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let Some(artifact) = api.find::<Projection>(api_url(id)).await? else { return absent(context, id).await };
     let history: HistoryPage = api.get(history_url(context, id)).await?;
     let conflicts: Conflicts = api.get(api_url(id).path("/conflicts")).await?;
-    let decided = history.items.iter().find(|entry| entry.transition_id == artifact.transition_id);
+    // The picture ends at the present, also beside an older page of the history.
+    let latest = match context.query.get("page") {
+        Some(_) => api.get(api_url(id).path("/transitions").with("limit", HISTORY_ROWS)).await?,
+        None => history.clone(),
+    };
+    let since = artifact.since.as_ref().unwrap_or(&artifact.updated_at);
+    let lead = html! {
+        bdi.status { (artifact.status) } " for " (context.lasting(since)) " " span.soft.nowrap { "since " (date(since)) }
+    };
+    let url = artifact.url.as_deref().filter(|_| artifact.status != REMOVED);
     let main = html! {
-        (head(id, &html! {
-            bdi { (artifact.status) }
-            @if let Some((entry, time)) = decided.and_then(|entry| Some((entry, happened_at(entry)?))) {
-                ", " (context.ago(&time)) (region(context, &entry.stamp))
-            }
-        }))
+        (head(id, artifact.title.as_deref(), url, &lead))
+        (stays::picture(context, &latest))
         ol.rows {
             @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
@@ -50,15 +57,42 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
             }
         }
     };
-    Ok(Page::new(id, main))
+    Ok(Page::new(artifact.title.as_deref().unwrap_or(id), main))
 }
 
 fn history_url(context: &Context, id: &str) -> Url {
     api_url(id).path("/transitions").with("limit", HISTORY_ROWS).with_some("page", context.query.get("page"))
 }
 
-fn head(id: &str, lead: &Markup) -> Markup {
-    html! { header.head { p.soft { a href=(links::ARTIFACTS) { "Artifacts" } } h1 { bdi { (id) } } p.lead { (lead) } } }
+/// Without a title, the id is the heading.
+fn head(id: &str, title: Option<&str>, url: Option<&str>, lead: &Markup) -> Markup {
+    let (folders, name) = split_path(id);
+    html! {
+        header.head.document {
+            p.path.soft {
+                a href=(links::ARTIFACTS) { "Artifacts" }
+                @for (prefix, name) in folders { " " (parts::link(&Url::new(links::ARTIFACTS).with("prefix", prefix), name)) }
+                @if title.is_some() { " " span { bdi { (name) } " " (parts::copy(id, "the id")) } }
+            }
+            h1 { bdi { (title.unwrap_or(id)) } @if title.is_none() { " " (parts::copy(id, "the id")) } }
+            p.lead { (lead) }
+            @if let Some(url) = url {
+                a.button.quiet href=(url) { "Open the document " bdi.soft { (links::host_of(url)) } (parts::icon("out")) }
+            }
+        }
+    }
+}
+
+/// The folders of an id, each with its prefix and its name, and the last part.
+pub(super) fn split_path(id: &str) -> (Vec<(&str, &str)>, &str) {
+    let (mut folders, mut start) = (Vec::new(), 0);
+    for (slash, _) in id.match_indices('/') {
+        if slash > start {
+            folders.push((&id[..=slash], &id[start..slash]));
+        }
+        start = slash + 1;
+    }
+    (folders, &id[start..])
 }
 
 /// ` in eu`, in a cluster.
@@ -84,7 +118,7 @@ async fn absent(context: &Context, id: &str) -> Read<Page> {
 fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) -> Page {
     let Retirement { artifact_id: id, retired_at, stamp, author, .. } = retirement;
     let main = html! {
-        (head(id, &html! {
+        (head(id, history.items.iter().find_map(|entry| entry.title.as_deref()), None, &html! {
             "Retired " (context.ago(retired_at)) (region(context, stamp))
             @if let Some(author) = author { " by " bdi { (author) } }
         }))
@@ -155,11 +189,6 @@ fn history_rows(context: &Context, id: &str, history: &HistoryPage) -> Markup {
     }
 }
 
-/// The time by which the history is sorted.
-fn happened_at(entry: &HistoryEntry) -> Option<String> {
-    entry.occurred_at.clone().or_else(|| time_of(&entry.stamp))
-}
-
 fn history_row(context: &Context, entry: &HistoryEntry) -> Markup {
     let refs = &entry.produced_refs;
     let posted_at = entry.occurred_at.as_ref().and_then(|_| time_of(&entry.stamp));
@@ -167,7 +196,12 @@ fn history_row(context: &Context, entry: &HistoryEntry) -> Markup {
         li data-key=(entry.stamp) {
             (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp)))
             span.fact {
-                @if entry.callback { "Callback" } @else { b { bdi { (entry.status) } } }
+                @match (entry.callback, &entry.title, &entry.url) {
+                    (false, title, _) => { b { bdi { (entry.status) } } @if let Some(title) = title { ", titled " q { bdi { (title) } } } },
+                    (true, Some(title), _) => { "New title " q { bdi { (title) } } },
+                    (true, None, Some(_)) => "New link",
+                    (true, None, None) => "Callback",
+                }
                 @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() {
                     @if place == 0 { ", with " } @else { ", " }
                     (produced_ref(produced))

@@ -13,7 +13,7 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
         ActivityKind::Artifact => (
             "Artifact",
             html! {
-                (parts::link(&links::artifact(name), name)) " " bdi { (state) }
+                (parts::link(&links::artifact(name), item.title.as_ref().unwrap_or(name))) " " bdi { (state) }
                 @if let Some(url) = &item.pr_url { ", with " (parts::pull_request(url)) }
             },
         ),

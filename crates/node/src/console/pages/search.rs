@@ -1,9 +1,10 @@
-//! The search in titles and in the names of environments, for a text that names no change.
+//! The search in ids, titles and the names of environments, for a text that names no change.
 
 use maud::html;
 use plimsoll_wire::http::v1::{RolloutChangeList, RolloutEnvironmentList};
 
-use super::cards;
+use super::{artifact, artifacts, cards};
+use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
 use crate::console::page::Page;
@@ -11,18 +12,40 @@ use crate::console::{parts, words};
 
 const ROWS: usize = 24;
 
-/// `None` if nothing matches, as in a cluster without a ledger.
-pub(super) async fn page(context: &Context, text: &str) -> Option<Page> {
+/// `None` if nothing matches. Without a ledger, only artifacts can.
+pub(super) async fn page(context: &Context, text: &str) -> Read<Option<Page>> {
     let matching = |url: Url| url.with("search", text).with("limit", ROWS);
-    let environments = context.api.get::<RolloutEnvironmentList>(matching(cards::api_url())).await.ok()?.items;
-    let changes = context.api.get::<RolloutChangeList>(matching(Url::new("/rollout/changes"))).await.ok()?.items;
+    let environments = context.api.get::<RolloutEnvironmentList>(matching(cards::api_url())).await;
+    let environments = environments.map(|list| list.items).unwrap_or_default();
+    let changes = context.api.get::<RolloutChangeList>(matching(Url::new("/rollout/changes"))).await;
+    let changes = changes.map(|list| list.items).unwrap_or_default();
+    let documents = artifacts::matching(context, text).await?;
     if environments.is_empty() && changes.is_empty() {
-        return None;
+        let named = documents.iter().find(|document| document.artifact_id == text);
+        return match (named, &documents[..]) {
+            (Some(only), _) | (None, [only]) => artifact::page(context, &only.artifact_id).await.map(Some),
+            (None, []) => Ok(None),
+            (None, _) => artifacts::search(context, text).await.map(Some),
+        };
     }
     let main = html! {
         header.head {
             h1 { "Results for " q { bdi { (text) } } }
             @if environments.len().max(changes.len()) == ROWS { p.lead { "These are the first matches. A longer text finds fewer." } }
+        }
+        @if !documents.is_empty() {
+            section {
+                h2 { "Artifacts" }
+                ol.rows.close {
+                    @for document in documents.iter().take(ROWS) {
+                        li {
+                            span.what { (parts::wrapping(&document.status)) } " " (context.when(document.since.as_deref(), None))
+                            p.fact { (parts::named_artifact(&document.artifact_id, document.title.as_deref())) }
+                        }
+                    }
+                }
+                @if documents.len() > ROWS { p.more { a href=(Url::new(links::ARTIFACTS).with("search", text)) { "All matching artifacts" } } }
+            }
         }
         @if !environments.is_empty() { (cards::list(context, &environments)) }
         @if !changes.is_empty() {
@@ -43,5 +66,5 @@ pub(super) async fn page(context: &Context, text: &str) -> Option<Page> {
             }
         }
     };
-    Some(Page::new(text, main))
+    Ok(Some(Page::new(text, main)))
 }

@@ -8,7 +8,7 @@ use plimsoll_wire::http::v1::{
 
 use super::{artifact, builds, changes};
 use crate::console::api::Read;
-use crate::console::context::Context;
+use crate::console::context::{Context, happened_at};
 use crate::console::links::{self, Url};
 use crate::console::parts::{self, Badge};
 use crate::console::words;
@@ -92,13 +92,12 @@ pub(super) async fn rows(context: &Context, found: &Whereabouts, stage: Stage) -
     }
     let mut lines = Vec::new();
     for (place, step) in stage.of(found).enumerate() {
-        let name = step.name.as_deref().unwrap_or_default();
         let fact = match stage {
             Stage::Spec if place < DETAILED_MAX => {
-                lines.push(history(context, name).await?);
+                lines.push(history(context, step).await?);
                 continue;
             }
-            Stage::Spec => html! { (parts::link(&links::artifact(name), name)) " " bdi { (step.state) } },
+            Stage::Spec => html! { (artifact_link(step)) " " bdi { (step.state) } },
             Stage::AskedFor => asked_for(context, found, step, place).await?,
             Stage::Merge => merge(found, step),
             Stage::Trunk => validation(context, found, step).await?,
@@ -133,15 +132,23 @@ async fn asked_for(context: &Context, found: &Whereabouts, step: &WhereStep, pla
 }
 
 /// The name of an artifact, and its latest statuses with the newest first.
-async fn history(context: &Context, id: &str) -> Read<Markup> {
-    let url = artifact::api_url(id).path("/transitions").with("limit", HISTORY_ROWS);
+async fn history(context: &Context, step: &WhereStep) -> Read<Markup> {
+    let url =
+        artifact::api_url(step.name.as_deref().unwrap_or_default()).path("/transitions").with("limit", HISTORY_ROWS);
     let entries = context.api.find::<HistoryPage>(url).await?.map(|page| page.items).unwrap_or_default();
     Ok(html! {
-        li { p.fact { (parts::link(&links::artifact(id), id)) } }
-        @for (place, entry) in entries.iter().enumerate() {
-            li.this[place == 0] data-key=(entry.stamp) { (context.stamped(&entry.stamp)) span.fact { bdi { (entry.status) } } }
+        li { p.fact { (artifact_link(step)) } }
+        @for (place, entry) in entries.iter().filter(|entry| !entry.callback).enumerate() {
+            li.this[place == 0] data-key=(entry.stamp) {
+                (context.when(happened_at(entry).as_deref(), context.region_of(&entry.stamp))) span.fact { bdi { (entry.status) } }
+            }
         }
     })
+}
+
+fn artifact_link(step: &WhereStep) -> Markup {
+    let id = step.name.as_deref().unwrap_or_default();
+    parts::named_artifact(id, step.title.as_deref())
 }
 
 fn merge(found: &Whereabouts, step: &WhereStep) -> Markup {

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use plimsoll_wire::http::v1::{MatchKind, Projection, StaleHistory, Whereabouts};
 
 use super::steps::{self, Stage};
-use super::{artifact, search, waiting};
+use super::{artifact, artifacts, search, waiting};
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
@@ -21,9 +21,14 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         Ok(found) if found.matches.is_empty() => change(context, &found).await,
         Ok(found) => several(context, text, &found).await,
         Err(problem) if problem.status == 404 => {
-            Ok(search::page(context, text).await.unwrap_or_else(|| nothing(text, &problem.detail)))
+            Ok(search::page(context, text).await?.unwrap_or_else(|| nothing(text, &problem.detail)))
         }
-        Err(problem) => Err(problem),
+        Err(_) if context.has_only_projections() => match search::page(context, text).await? {
+            Some(page) => Ok(page),
+            None => artifacts::search(context, text).await,
+        },
+        // Artifacts are found also while the ledger cannot be read.
+        Err(problem) => search::page(context, text).await.ok().flatten().ok_or(problem),
     }
 }
 
@@ -115,8 +120,7 @@ fn nothing(text: &str, detail: &str) -> Page {
     let help = html! {
         p { (parts::detail(detail.strip_prefix(NO_MATCH).unwrap_or(detail))) }
         p {
-            "Or search for it in the names of " a href=(Url::new(links::ARTIFACTS).with("search", text)) { "artifacts" }
-            " and " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."
+            "Or search for it in the names of " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."
         }
     };
     Page::state(StatusCode::NOT_FOUND, "Nothing found", &lead, &help)

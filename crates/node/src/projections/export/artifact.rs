@@ -48,6 +48,8 @@ impl Artifact {
         let line = |refs| {
             let mut line = NewTransition::callback(transition.artifact.as_str(), transition.id.as_str(), refs);
             line.status = transition.status.as_ref().map(ToString::to_string);
+            line.title = transition.metadata.title.as_ref().map(ToString::to_string);
+            line.url = transition.metadata.url.as_ref().map(ToString::to_string);
             line.occurred_at = self.has_times.then(|| fact.place().time().to_text());
             line
         };
@@ -64,6 +66,7 @@ impl Artifact {
         if transition.status.is_none() {
             opening.transition_id = format!("opens-refs-for-{}", fact.first);
             opening.status = Some(status.to_string());
+            (opening.title, opening.url) = (None, None);
             opening.occurred_at = Some(self.tombstone.map(Place::time).unwrap_or_default().to_text());
         }
         vec![opening, line(whole)]

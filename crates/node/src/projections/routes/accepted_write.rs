@@ -29,10 +29,13 @@ pub(super) fn count_outcome(
 
 /// Names the members that have to be upgraded, if that is why a write was refused.
 fn problem(plane: &ProjectionPlane, error: WriteError) -> ApiError {
-    let cluster = plane.app.cluster.as_ref().filter(|_| matches!(error, WriteError::UpgradeNeeded { .. }));
+    let earlier: Vec<String> = match (&error, &plane.app.cluster) {
+        (WriteError::UpgradeNeeded { protocol, .. }, Some(cluster)) => {
+            cluster.members_before(*protocol).iter().map(ToString::to_string).collect()
+        }
+        _ => Vec::new(),
+    };
     let mut error = ApiError::from(error);
-    let earlier: Vec<String> =
-        cluster.iter().flat_map(|cluster| cluster.earlier_releases()).map(|node| node.to_string()).collect();
     if !earlier.is_empty() {
         error.problem.detail = format!("{}: {}", error.problem.detail, earlier.join(", "));
     }

@@ -206,6 +206,8 @@ impl Follower {
             artifact_id: change.artifact.to_string(),
             committed_version: (!is_retired).then(|| version.clone()),
             status: change.status.as_ref().map(ToString::to_string),
+            title: change.metadata.title.as_ref().map(ToString::to_string),
+            url: change.metadata.url.as_ref().map(ToString::to_string),
             retired_version: is_retired.then_some(version),
         };
         let data = serde_json::to_string(&data).expect("texts are JSON");

@@ -50,6 +50,10 @@ pub(super) async fn get_explanation(
         committed_version: token.to_text(),
         status: status.to_string(),
         status_by: said(&by, &caller),
+        title: explanation.title.as_ref().map(|(title, _)| title.to_string()),
+        title_by: explanation.title.as_ref().map(|(_, by)| said(by, &caller)),
+        url: explanation.url.as_ref().map(|(url, _)| url.to_string()),
+        url_by: explanation.url.as_ref().map(|(_, by)| said(by, &caller)),
         produced_refs: explanation.refs.iter().map(|decided| explained_ref(decided, &caller)).collect(),
         members: members.iter().map(|there| member(there, token)).collect(),
     }))

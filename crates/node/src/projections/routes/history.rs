@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Decider, Place};
+use plimsoll_domain::projection::{Decider, Metadata, Place};
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{HistoryEntry, HistoryPage, Said};
 
@@ -92,9 +92,12 @@ async fn read(
 fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> {
     let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
     let (produced_refs, callback) = (projection::produced_refs(fact.refs()), fact.transition()?.status.is_none());
+    let Metadata { title, url } = fact.transition()?.metadata.clone();
     Some(HistoryEntry {
         transition_id,
         status: status.to_string(),
+        title: title.map(String::from),
+        url: url.map(String::from),
         produced_refs,
         stamp,
         occurred_at,

@@ -1,4 +1,4 @@
-//! `GET /projections`, and the statuses that it can be filtered by.
+//! `GET /projections`, and the statuses and groups that it can be filtered by.
 
 use std::sync::Arc;
 
@@ -6,8 +6,10 @@ use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_store::projection::{ListFilter, Summary};
-use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary};
+use plimsoll_domain::projection::{SearchTerm, status_group};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_store::projection::{GroupCount, ListFilter, SinceOrder, Summary};
+use plimsoll_wire::http::v1::{NameList, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups};
 
 use super::accepted_write::updated_at;
 use super::position::{AtLeast, PreferWait};
@@ -22,6 +24,11 @@ use crate::http::search_text::SearchText;
 use crate::projections::artifact_index::LIST_WAIT_MAX;
 use crate::projections::plane::ProjectionPlane;
 
+/// The most spellings that are listed for a group.
+const SPELLINGS_MAX: usize = 10;
+
+const TOO_MANY: &str = "cannot be by since for more than 250,000 artifacts: narrow the prefix, or order by id";
+
 parameters! {
     pub(super) struct Filters in Query {
         /// Only artifacts with this status.
@@ -29,7 +36,50 @@ parameters! {
         status: Option<Status> = Status::parse,
         /// Only artifacts whose id contains this text, in any letter case.
         search: Option<String> = any_text,
+        /// Only artifacts whose status is in this group, such as `accepted`. Any spelling of the group works too.
+        #[param(min_length = 1, max_length = 128)]
+        group: Option<String> = group,
+        /// Only artifacts whose status is not in this group, such as `removed`.
+        #[param(min_length = 1, max_length = 128)]
+        except_group: Option<String> = group,
+        /// `id` is the default. `since` has the oldest status first, and `-since` the newest. Both are refused for a prefix with over 250,000
+        /// artifacts.
+        #[param(value_type = Option<String>, pattern = "^(id|since|-since)$")]
+        order: Option<Order> = Order::parse,
     }
+}
+
+parameters! {
+    pub(super) struct Text in Query {
+        /// Only artifacts whose id or title contains this text, in any letter case and Unicode form.
+        #[param(value_type = Option<String>)]
+        text: Option<SearchTerm> = search_term,
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Order {
+    Id,
+    Since(SinceOrder),
+}
+
+impl Order {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        match text {
+            "id" => Ok(Self::Id),
+            "since" => Ok(Self::Since(SinceOrder::OldestFirst)),
+            "-since" => Ok(Self::Since(SinceOrder::NewestFirst)),
+            _ => Err("must be id, since or -since"),
+        }
+    }
+}
+
+fn group(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() { Err("must not be empty") } else { Ok(status_group(text)) }
+}
+
+fn search_term(text: &str) -> Result<SearchTerm, ApiError> {
+    Ok(SearchTerm::new(text))
 }
 
 parameters! {
@@ -41,14 +91,15 @@ parameters! {
 
 /// List artifacts
 ///
-/// All artifacts of the tenant with their statuses, without refs, sorted by the bytes of their ids. A page can have fewer than `limit`
-/// items, or none, and still have a next one.
+/// All artifacts of the tenant with their statuses, without refs, sorted by the bytes of their ids or by `order`. A page can have fewer than
+/// `limit` items, or none, and still have a next one.
 #[utoipa::path(
     get,
     path = "/projections",
     tag = "projections",
     params(
         Filters,
+        Text,
         Prefix,
         Paging,
         AtLeast,
@@ -65,20 +116,96 @@ pub(super) async fn list_projections(
     at_least.then(&app, (&caller, &headers), list(&app, &caller, selection)).await
 }
 
-type Selection = ((Filters, Prefix), Paging);
+type Selection = ((Filters, (Text, Prefix)), Paging);
 
 async fn list(app: &App, caller: &Caller, selection: Selection) -> Result<Response, ApiError> {
-    let ((Filters { status, search }, Prefix { prefix }), paging) = selection;
-    let after = paging.after(List::Projections, |name| ArtifactId::parse(name).ok())?;
-    let filter = ListFilter { prefix: prefix.as_deref().unwrap_or_default(), status: status.as_ref() };
-    let search = SearchText::new(search.as_deref());
-    let read = || app.projections.list(&caller.tenant, filter, |id| search.matches(id), after.as_ref(), paging.limit());
-    let page = app.requests.turns.projections.run(caller, read).await??;
-    let body = ProjectionPage {
-        items: page.items.into_iter().map(summary).collect(),
-        next: page.next.map(|artifact| page::encode(List::Projections, artifact.as_str())),
+    let ((filters, (Text { text }, Prefix { prefix })), paging) = selection;
+    let filter = ListFilter {
+        prefix: prefix.as_deref().unwrap_or_default(),
+        status: filters.status.as_ref(),
+        group: filters.group.as_deref(),
+        except_group: filters.except_group.as_deref(),
+        text: text.as_ref(),
     };
-    Ok(cacheable_json(&body))
+    let listing = Listing { app, caller, filter, search: SearchText::new(filters.search.as_deref()), paging };
+    let page = match filters.order.unwrap_or(Order::Id) {
+        Order::Id => listing.by_id().await?,
+        Order::Since(order) => listing.by_since(order).await?,
+    };
+    Ok(cacheable_json(&page))
+}
+
+struct Listing<'a> {
+    app: &'a App,
+    caller: &'a Caller,
+    filter: ListFilter<'a>,
+    search: SearchText,
+    paging: Paging,
+}
+
+impl Listing<'_> {
+    async fn by_id(&self) -> Result<ProjectionPage, ApiError> {
+        let Self { app, caller, filter, search, paging } = self;
+        let after = paging.after(List::Projections, |name| ArtifactId::parse(name).ok())?;
+        let matches = |id: &str| search.matches(id);
+        let read = || app.projections.list(&caller.tenant, *filter, matches, after.as_ref(), paging.limit());
+        let page = app.requests.turns.projections.run(caller, read).await??;
+        Ok(ProjectionPage {
+            items: page.items.into_iter().map(summary).collect(),
+            next: page.next.map(|artifact| page::encode(List::Projections, artifact.as_str())),
+        })
+    }
+
+    async fn by_since(&self, order: SinceOrder) -> Result<ProjectionPage, ApiError> {
+        let Self { app, caller, filter, search, paging } = self;
+        let list = match order {
+            SinceOrder::OldestFirst => List::OldestStatuses,
+            SinceOrder::NewestFirst => List::NewestStatuses,
+        };
+        let after = paging.after(list, |name| {
+            let (since, artifact) = name.split_once(' ')?;
+            Some((UnixNanos::new(since.parse().ok()?), ArtifactId::parse(artifact).ok()?))
+        })?;
+        let (matches, start) = (|id: &str| search.matches(id), (order, after.as_ref()));
+        let read = || app.projections.list_by_since(&caller.tenant, *filter, matches, start, paging.limit());
+        let page = app.requests.turns.projections.run(caller, read).await??;
+        let page = page.ok_or_else(|| ApiError::bad_request("order", TOO_MANY))?;
+        Ok(ProjectionPage {
+            items: page.items.into_iter().map(summary).collect(),
+            next: page.next.map(|(since, artifact)| page::encode(list, &format!("{} {artifact}", since.get()))),
+        })
+    }
+}
+
+/// Count the artifacts by status
+///
+/// The groups of the statuses that artifacts have now, and the folders below the prefix. A group joins the spellings of one status, such as
+/// `Accepted`, `accepted.` and `Accepted (2024-03-01)`. Its rules may change in later releases. Retired artifacts do not count.
+#[utoipa::path(
+    get,
+    path = "/status-groups",
+    tag = "projections",
+    params(Text, Prefix),
+    responses((status = 200, description = "The groups and the folders.", body = StatusGroups), OfListing),
+)]
+pub(super) async fn list_status_groups(
+    app: App,
+    ProjectionReader(caller): ProjectionReader,
+    Query((Text { text }, Prefix { prefix })): Query<(Text, Prefix)>,
+) -> Result<Response, ApiError> {
+    let prefix = prefix.unwrap_or_default();
+    let filter = ListFilter { prefix: &prefix, text: text.as_ref(), ..ListFilter::default() };
+    let read = || app.projections.census(&caller.tenant, filter);
+    let census = app.requests.turns.projections.run(&caller, read).await??;
+    let (folders, deepest_folders) = census.folders.into_iter().map(|folder| (folder.path, folder.deepest)).unzip();
+    let item = |GroupCount { group, count, oldest, spellings }| StatusGroup {
+        group,
+        count,
+        since: oldest.to_text(),
+        spellings: spellings.into_iter().take(SPELLINGS_MAX).map(String::from).collect(),
+    };
+    let items = census.groups.into_iter().map(item).collect();
+    Ok(cacheable_json(&StatusGroups { items, folders, deepest_folders, complete: census.is_complete }))
 }
 
 /// List the statuses
@@ -105,7 +232,11 @@ fn summary(summary: Summary) -> ProjectionSummary {
     let token = summary.token.to_text();
     ProjectionSummary {
         artifact_id: summary.artifact.into(),
+        group: Some(status_group(summary.winner.status.as_str())),
         status: summary.winner.status.into(),
+        since: Some(summary.winner.place.time().to_text()),
+        title: summary.metadata.title.map(String::from),
+        url: summary.metadata.url.map(String::from),
         transition_id: summary.winner.transition.into(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,

@@ -20,7 +20,7 @@ use crate::http::response::{cacheable_json, entity_tag};
 
 /// Read the status of an artifact
 ///
-/// Returns the status, the transition that set it, and all refs, as of one version.
+/// Returns the status, the transition that set it, title, URL and all refs, as of one version.
 ///
 /// If the id of an artifact is also a route, such as `changes`, percent-encode one of its letters.
 #[utoipa::path(
@@ -71,6 +71,9 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
         status: whole.winner.status.into(),
         transition_id: whole.winner.transition.into(),
         occurred_at: whole.winner.place.occurred_at().map(UnixNanos::to_text),
+        since: Some(whole.winner.place.time().to_text()),
+        title: whole.metadata.title.map(String::from),
+        url: whole.metadata.url.map(String::from),
         produced_refs: produced_refs(&whole.refs),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,

@@ -31,6 +31,9 @@ use crate::projections::plane::ProjectionPlane;
 ///
 /// A callback resolves refs and leaves the status as it is. It has a new `transition_id` and no `status`, or it is an earlier transition
 /// again, with pending refs now resolved.
+///
+/// The `title` and the `url` of an artifact each come from the transition that happened last and has one. A transition can have them
+/// without a status. It is then accepted for an unknown or retired artifact too, and does not make it exist.
 #[utoipa::path(
     post,
     path = "/projections/transitions",
@@ -86,5 +89,6 @@ async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiEr
     let expectation = expectation(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    Ok(Intent { tenant, ack, post: Post { submission, expectation, author: plane.storable(&author) } })
+    let (author, members_know_titles) = (plane.storable(&author), plane.members_know_titles());
+    Ok(Intent { tenant, ack, post: Post { submission, expectation, author, members_know_titles } })
 }

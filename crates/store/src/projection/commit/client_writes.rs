@@ -5,6 +5,7 @@ use plimsoll_domain::projection::{
     Body, Expectation, Fact, Projection, Provenance, RefRows, Refusal, Submission, Transition, Verdict, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_wire::peer::{HAS_PLACES, HAS_TITLES};
 
 use crate::error::{Fence, WriteError};
 use crate::projection::commit::committer::Group;
@@ -16,7 +17,7 @@ pub const ARTIFACT_REFS_MAX: u64 = 10_000;
 impl Group<'_> {
     /// Decides on a transition a client posted.
     pub(crate) fn submit(&mut self, tenant: &TenantId, post: Post) -> Result<Accepted, WriteError> {
-        let Post { submission, expectation, author } = post;
+        let Post { submission, expectation, author, members_know_titles } = post;
         let known = self.staging.known_transition(tenant, &submission.transition.id)?;
         let head = self.head(tenant, &submission.transition.artifact)?;
         let rows = self.rows(tenant, &head, [&submission.transition])?;
@@ -24,6 +25,9 @@ impl Group<'_> {
             judge(&submission, &expectation, &head.projection, known.as_ref().map(|known| &known.fact), &rows)?;
         if let Some(known) = known.as_ref().filter(|_| verdict == Verdict::Repeat) {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
+        }
+        if !members_know_titles && !submission.transition.metadata.is_empty() {
+            return Err(WriteError::UpgradeNeeded { feature: "a title or a url", protocol: HAS_TITLES });
         }
         if author.is_none() {
             check_earlier_releases_agree(&submission, verdict)?;
@@ -107,10 +111,10 @@ impl Group<'_> {
 /// Refuses a post that a member with an earlier release would merge differently.
 fn check_earlier_releases_agree(submission: &Submission, verdict: Verdict) -> Result<(), WriteError> {
     if submission.transition.status.is_none() || verdict == Verdict::Resolve {
-        return Err(WriteError::UpgradeNeeded { feature: "a callback" });
+        return Err(WriteError::UpgradeNeeded { feature: "a callback", protocol: HAS_PLACES });
     }
     if submission.occurred_at.is_some() {
-        return Err(WriteError::UpgradeNeeded { feature: "occurred_at" });
+        return Err(WriteError::UpgradeNeeded { feature: "occurred_at", protocol: HAS_PLACES });
     }
     Ok(())
 }

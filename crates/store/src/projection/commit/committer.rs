@@ -20,7 +20,6 @@ use plimsoll_domain::projection::{
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredIdentity, StoredRemoval, StoredUsage};
 use plimsoll_wire::record::v2::{self, StoredHead};
-use plimsoll_wire::record::v3;
 
 use crate::engine::{Batch, Engine, EngineError, Table};
 use crate::error::{ReadError, WriteError};
@@ -261,10 +260,11 @@ impl Group<'_> {
 
     /// Marks the data directory as one that earlier releases must refuse, if they cannot read this fact.
     pub(super) fn raise_format_for(&mut self, fact: &Fact) {
-        if self.state.format < format::CURRENT && v3::is_needed_for(fact) {
-            self.state.format = format::CURRENT;
-            self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format::CURRENT));
-            tracing::info!(format = format::CURRENT, "earlier releases can no longer open this data directory");
+        let format = format::needed_for(fact);
+        if self.state.format < format {
+            self.state.format = format;
+            self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format));
+            tracing::info!(format, "earlier releases can no longer open this data directory");
         }
     }
 

@@ -77,7 +77,7 @@ pub struct Activity {
     /// The region in which it was accepted, if that is known.
     #[schema(required = true)]
     pub region: Option<String>,
-    /// The title of the directive or commit, or the subject of the package or deployment.
+    /// The title of the artifact, directive or commit, or the subject of the package or deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub title: Option<String>,
     /// The revision that was frozen.

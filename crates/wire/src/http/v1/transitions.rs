@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use super::{PostTransition, ProducedRef};
 
-/// A transition to post. Without a `status` it is a callback, which only resolves refs.
+/// A transition to post. Without a `status` it is a callback, which only resolves refs, or sets a title or a URL.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -18,11 +18,19 @@ pub struct NewTransition {
     /// the same content. It is remembered while the artifact exists, and for at least `retention_s` after it was retired.
     #[schema(min_length = 1, max_length = 128, pattern = "^[ -~]+$", example = "019db77b-4e45-7c1e-9a53-0d2f6f6f8a10")]
     pub transition_id: String,
-    /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. A callback has no
-    /// status, and one or more refs that are all `resolved`.
+    /// The new status of the artifact: 1 to 64 bytes without control characters. You choose the names of your statuses. Without a status, the
+    /// transition needs a `title`, a `url` or refs, and all its refs must be `resolved`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 64, example = "in_review")]
     pub status: Option<String>,
+    /// The title of the artifact: 1 to 256 bytes without control characters. Without it, the artifact keeps its title.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 256, example = "Log in with a passkey")]
+    pub title: Option<String>,
+    /// The address of the artifact's document: `http` or `https`, at most 2,048 bytes, no spaces. Without it, the artifact keeps its address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 8, max_length = 2048, example = "https://forge.example/acme/web/blob/main/specs/login.md")]
+    pub url: Option<String>,
     /// The pull requests and issues that this transition opens or resolves: at most 256.
     #[schema(max_items = 256)]
     pub produced_refs: Vec<ProducedRef>,
@@ -53,10 +61,29 @@ impl NewTransition {
             artifact_id: artifact_id.into(),
             transition_id: transition_id.into(),
             status: None,
+            title: None,
+            url: None,
             produced_refs: resolved,
             occurred_at: None,
             committed_version: None,
         }
+    }
+
+    /// A transition that leaves the status as it is. Give it a title or a URL.
+    pub fn without_status(artifact_id: impl Into<String>, transition_id: impl Into<String>) -> Self {
+        Self::callback(artifact_id, transition_id, Vec::new())
+    }
+
+    /// Sets the title of the artifact.
+    #[must_use]
+    pub fn with_title(self, title: impl Into<String>) -> Self {
+        Self { title: Some(title.into()), ..self }
+    }
+
+    /// Sets the address of the artifact's document.
+    #[must_use]
+    pub fn with_url(self, url: impl Into<String>) -> Self {
+        Self { url: Some(url.into()), ..self }
     }
 
     /// Sets the refs.
@@ -75,7 +102,7 @@ impl NewTransition {
 impl From<PostTransition> for NewTransition {
     fn from(post: PostTransition) -> Self {
         let PostTransition { artifact_id, transition_id, status, produced_refs, committed_version } = post;
-        Self { artifact_id, transition_id, status: Some(status), produced_refs, occurred_at: None, committed_version }
+        Self { produced_refs, committed_version, ..Self::new(artifact_id, transition_id, status) }
     }
 }
 
@@ -85,6 +112,8 @@ impl From<NewTransition> for Draft {
             artifact_id: post.artifact_id,
             transition_id: post.transition_id,
             status: post.status,
+            title: post.title,
+            url: post.url,
             produced_refs: post.produced_refs.into_iter().map(RefDraft::from).collect(),
             occurred_at: post.occurred_at,
             committed_version: post.committed_version,
@@ -105,6 +134,14 @@ pub struct HistoryEntry {
     pub transition_id: String,
     /// The status that it set. For a callback, the status that the artifact had at that point of its history.
     pub status: String,
+    /// The title that it set, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// The address of the document that it set, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
     /// Its refs, sorted by `target_repo` and `idempotency_key`.
     pub produced_refs: Vec<ProducedRef>,
     /// The time and the node of its first acceptance.

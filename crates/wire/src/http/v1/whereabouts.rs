@@ -76,6 +76,14 @@ pub struct WhereStep {
     /// is not the merge of the pull request itself, such as `with #1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// In a step `tracked`: the title of the artifact, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// In a step `tracked`: the address of its document, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub document_url: Option<String>,
     /// The number of the directive's revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,

@@ -1,0 +1,126 @@
+//! `plimsoll list`.
+
+use clap::{Args, ValueEnum};
+use plimsoll_client::wire::http::v1::{ProjectionSummary, StatusGroup};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, Error, ListOrder, ListQuery};
+use plimsoll_domain::projection::status_group;
+
+use crate::failure::Failure;
+use crate::options::PageArguments;
+use crate::printer::pagination::{Layout, print_pages};
+use crate::printer::table::{table, to_the_second};
+use crate::printer::{Format, Lines, Printer, shell_word};
+
+#[derive(Debug, Args)]
+pub(crate) struct ListArguments {
+    /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
+    #[arg(long, value_name = "TEXT")]
+    prefix: Option<String>,
+    /// Only artifacts with this status, in any spelling: accepted also finds "Accepted (2024-03-01)".
+    #[arg(long, value_name = "STATUS")]
+    group: Option<String>,
+    /// Only artifacts with exactly this status.
+    #[arg(long)]
+    status: Option<String>,
+    /// Only artifacts whose id or title contains this text, in any letter case.
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// The order.
+    #[arg(long, value_name = "ORDER", default_value = "id", allow_hyphen_values = true)]
+    sort: Sort,
+    /// Show how many artifacts each group of statuses has, and since when its oldest has it.
+    #[arg(long, conflicts_with_all = ["status", "sort", "position", "limit", "page"])]
+    count: bool,
+    /// List at least what the change feed had at this position, which `watch` prints when it begins. The two together miss nothing.
+    #[arg(long, value_name = "POSITION")]
+    position: Option<String>,
+    #[command(flatten)]
+    pages: PageArguments,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Sort {
+    /// By id.
+    Id,
+    /// The oldest status first.
+    #[value(alias = "oldest")]
+    Since,
+    /// The newest status first.
+    #[value(name = "-since", alias = "newest")]
+    NewestSince,
+}
+
+pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
+    if arguments.count {
+        return count(client, arguments, printer).await;
+    }
+    let mut query = ListQuery::default();
+    query.prefix.clone_from(&arguments.prefix);
+    query.status.clone_from(&arguments.status);
+    query.group.clone_from(&arguments.group);
+    query.text.clone_from(&arguments.search);
+    query.order = match arguments.sort {
+        Sort::Id => ListOrder::Id,
+        Sort::Since => ListOrder::OldestFirst,
+        Sort::NewestSince => ListOrder::NewestFirst,
+    };
+    let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
+    let fetch =
+        async |page: &_| reader.list_matching(&query, page).await.map_err(|error| failure("list the artifacts", error));
+    // In a pipe, each line is an artifact.
+    let layout = match printer.is_terminal() {
+        true => Layout::Table(["STATUS", "SINCE", "ID", "TITLE"], row),
+        false => Layout::Rows(row),
+    };
+    print_pages(&arguments.pages, fetch, |page| (page.items, page.next), layout, printer).await?;
+    if let (Some(status), Format::Text) = (&arguments.status, printer.format()) {
+        printer.flush()?;
+        name_other_spellings(client, arguments, status, printer).await;
+    }
+    Ok(())
+}
+
+fn row(summary: &ProjectionSummary) -> [String; 4] {
+    let since = to_the_second(summary.since.as_ref().unwrap_or(&summary.updated_at));
+    [summary.status.clone(), since, summary.artifact_id.clone(), summary.title.clone().unwrap_or_default()]
+}
+
+/// An earlier release knows no groups, and the list is right without this remark.
+async fn name_other_spellings(client: &Client, arguments: &ListArguments, status: &str, printer: &mut Printer) {
+    let Ok(groups) = client.status_groups(arguments.prefix.as_deref(), arguments.search.as_deref()).await else {
+        return;
+    };
+    let group = status_group(status);
+    let spellings = groups.items.into_iter().filter(|item| item.group == group).flat_map(|item| item.spellings);
+    let others: Vec<String> =
+        spellings.filter(|spelling| spelling != status).map(|other| format!("{other:?}")).collect();
+    if !others.is_empty() {
+        let (others, option) = (others.join(", "), shell_word(&group));
+        printer.remark(format!("This status is also spelled {others}. For all spellings, use --group {option}"));
+    }
+}
+
+async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let groups = client.status_groups(arguments.prefix.as_deref(), arguments.search.as_deref()).await;
+    let mut groups = groups.map_err(|error| failure("count the artifacts", error))?;
+    if let Some(wanted) = arguments.group.as_deref().map(status_group) {
+        groups.items.retain(|item| item.group == wanted);
+    }
+    let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
+    let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
+    printer.answer(&groups, || Lines::of(&table(rows)))?;
+    if !groups.complete {
+        printer.flush()?;
+        printer.remark("Only the first 250,000 artifacts are counted: narrow the --prefix.");
+    }
+    Ok(())
+}
+
+fn failure(tried: &str, error: Error) -> Failure {
+    let field = error.problem().and_then(|problem| problem.field.as_deref());
+    let is_old = error.kind() == Some(Kind::NoSuchRoute) || matches!(field, Some("group" | "text"));
+    let hint = is_old
+        .then(|| "The node may have a release before 0.1.6: upgrade it, or give the --url of an upgraded node.".into());
+    Failure::Request { tried: tried.to_owned(), error: Box::new(error), hint }
+}

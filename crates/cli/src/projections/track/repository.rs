@@ -1,0 +1,140 @@
+//! Reads the documents of a clone, with their history.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX};
+use plimsoll_domain::tracking::{BlobId, Documents, FileCommit, Line, Links, Naming, Timelines, current_files};
+use plimsoll_node::platform::system_time;
+use plimsoll_scm::{FileLog, ScmError};
+
+use super::TrackArguments;
+use super::report::{Progress, Report};
+use crate::failure::Failure;
+use crate::printer::shell_word;
+
+pub(super) struct Repository {
+    pub(super) timelines: Timelines,
+    pub(super) line: Line,
+    /// `None` if the address of its files is not known.
+    pub(super) links: Option<Links>,
+}
+
+impl Repository {
+    pub(super) async fn read(arguments: &TrackArguments, report: &mut Report<'_>) -> Result<Self, Failure> {
+        let folder = arguments.repository.display().to_string();
+        let cannot =
+            |error: ScmError| Failure::Config { detail: format!("cannot read the repository at {folder:?}: {error}") };
+        let branch = arguments.branch.as_deref().unwrap_or("HEAD");
+        let pathspecs: Vec<String> =
+            arguments.pathspecs.iter().map(|pathspec| pathspec.to_string_lossy().into_owned()).collect();
+        let progress = report.progress();
+        progress.begin("reading the log", 0);
+        let log = FileLog::open(&arguments.repository, branch).await.map_err(cannot)?;
+        if log.is_shallow() {
+            report.shallow();
+        }
+        let line = log.line().await.map_err(cannot)?;
+        let commits = log.commits(&arguments.pathspecs, &line).await.map_err(cannot)?;
+        if !commits.iter().flat_map(|commit| &commit.changes).any(|change| change.blob.is_some()) {
+            let words: Vec<String> = pathspecs.iter().map(|pathspec| shell_word(pathspec)).collect();
+            return Err(Failure::Missing {
+                detail: format!("no file in the history of {branch} matches {}", words.join(" ")),
+            });
+        }
+        let naming = Naming { prefix: arguments.prefix.as_deref().unwrap_or_default(), pathspecs: &pathspecs };
+        let reader = Reader { log, commits, naming, progress };
+        for pathspec in reader.unmatched(arguments).await.map_err(cannot)? {
+            report.unmatched(&pathspec);
+        }
+        let survey = reader.survey().await.map_err(cannot)?;
+        let found_field = if arguments.field.is_none() { survey.alternative() } else { None };
+        if let Some(field) = &found_field {
+            report.field(field);
+        }
+        let field = arguments.field.clone().or(found_field).unwrap_or_else(Field::status);
+        let documents = reader.documents(&field).await.map_err(cannot)?;
+        let timelines = Timelines::of(&reader.commits, &documents, naming, system_time());
+        if timelines.artifacts.is_empty() {
+            report.no_status_at_all(&field, survey.likeliest().filter(|likeliest| *likeliest != field).as_ref());
+        }
+        let origin = reader.log.origin(arguments.branch.as_deref()).await;
+        if let Some(default_branch) = &origin.differs_from {
+            report.off_the_default_branch(default_branch);
+        }
+        let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
+        Ok(Self { timelines, line: Line::new(line), links })
+    }
+}
+
+struct Reader<'a> {
+    log: FileLog,
+    commits: Vec<FileCommit>,
+    naming: Naming<'a>,
+    progress: Progress,
+}
+
+impl Reader<'_> {
+    /// The pathspecs that match no file of the history, although others do.
+    async fn unmatched(&self, arguments: &TrackArguments) -> Result<Vec<String>, ScmError> {
+        let mut unmatched = Vec::new();
+        if arguments.pathspecs.len() == 1 {
+            return Ok(unmatched);
+        }
+        let paths: Vec<_> = current_files(&self.commits).into_keys().map(String::from_utf8_lossy).collect();
+        for (pathspec, text) in arguments.pathspecs.iter().zip(self.naming.pathspecs) {
+            let excludes = text.starts_with(":!")
+                || text.starts_with(":^")
+                || (text.starts_with(":(") && text.contains("exclude"));
+            // A shell may have expanded a pattern to hundreds of paths, and git need not be asked for each.
+            let is_known = paths.iter().any(|path| Naming::spells_out(text, path));
+            if !excludes && !is_known && !self.log.has_match(pathspec).await? {
+                unmatched.push(text.clone());
+            }
+        }
+        Ok(unmatched)
+    }
+
+    /// Looks at the fields of today's documents.
+    async fn survey(&self) -> Result<FieldSurvey, ScmError> {
+        let mut survey = FieldSurvey::default();
+        let documents = current_files(&self.commits).into_iter().filter(|(path, _)| self.naming.is_document(path));
+        self.read(documents, |_, format, bytes| survey.add(bytes, format)).await?;
+        Ok(survey)
+    }
+
+    /// Reads all versions.
+    async fn documents(&self, field: &Field) -> Result<Documents, ScmError> {
+        let mut documents = Documents::new();
+        // Newest first: packs store old versions as deltas of newer ones, which are then in git's cache.
+        let changes = self.commits.iter().rev().flat_map(|commit| &commit.changes);
+        let versions = changes.filter_map(|change| Some((change.path.as_slice(), change.blob.as_ref()?)));
+        let keep = |blob: &BlobId, format, bytes: &[u8]| {
+            documents.insert((blob.clone(), format), Document::read(bytes, format, field));
+        };
+        self.read(versions, keep).await?;
+        Ok(documents)
+    }
+
+    /// Calls `each` once for each blob, in each format that its paths have.
+    async fn read<'a>(
+        &self,
+        versions: impl Iterator<Item = (&'a [u8], &'a BlobId)>,
+        mut each: impl FnMut(&BlobId, Format, &[u8]),
+    ) -> Result<(), ScmError> {
+        let (mut blobs, mut formats) = (Vec::new(), BTreeMap::<&BlobId, BTreeSet<Format>>::new());
+        for (path, blob) in versions {
+            if !formats.contains_key(blob) {
+                blobs.push(blob);
+            }
+            formats.entry(blob).or_default().insert(Format::of(path));
+        }
+        self.progress.begin("reading files", blobs.len());
+        let read_one = |blob: BlobId, bytes: &[u8]| {
+            for format in formats.get(&blob).into_iter().flatten() {
+                each(&blob, *format, bytes);
+            }
+            self.progress.advance(1);
+        };
+        self.log.read_tops(blobs, READ_BYTES_MAX, read_one).await
+    }
+}

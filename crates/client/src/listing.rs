@@ -1,0 +1,106 @@
+//! Listing and counting artifacts.
+
+use plimsoll_wire::http::v1::{ProjectionPage, StatusGroups};
+
+use crate::call::{Call, Client};
+use crate::endpoint::push_query;
+use crate::error::Error;
+use crate::projections::{PAGE_BYTES_MAX, PageQuery};
+
+/// Which artifacts to list, and in which order. The default is all, by id.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ListQuery {
+    /// Only those whose ids begin with this text.
+    pub prefix: Option<String>,
+    /// Only those with exactly this status.
+    pub status: Option<String>,
+    /// Only those whose status is in this group, such as `accepted`.
+    pub group: Option<String>,
+    /// Only those whose status is not in this group, such as `removed`.
+    pub except_group: Option<String>,
+    /// Only those whose id or title contains this text, in any letter case.
+    pub text: Option<String>,
+    /// The order.
+    pub order: ListOrder,
+}
+
+/// The order of a list of artifacts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ListOrder {
+    /// By the bytes of their ids.
+    #[default]
+    Id,
+    /// The artifact that has had its status for the longest time first.
+    OldestFirst,
+    /// The artifact whose status has changed last first.
+    NewestFirst,
+}
+
+impl Client {
+    /// A page of all artifacts, in a stable order; with `status`, only those that have it.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn list(&self, status: Option<&str>, query: &PageQuery) -> Result<ProjectionPage, Error> {
+        self.list_with_prefix("", status, query).await
+    }
+
+    /// Like [`Client::list`], with only the artifacts whose ids begin with `prefix`. It costs what it returns.
+    ///
+    /// # Errors
+    /// The request was rejected, as a prefix is by earlier releases, or the retries are exhausted.
+    pub async fn list_with_prefix(
+        &self,
+        prefix: &str,
+        status: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<ProjectionPage, Error> {
+        let (prefix, status) = (Some(prefix.to_owned()), status.map(str::to_owned));
+        self.list_matching(&ListQuery { prefix, status, ..ListQuery::default() }, query).await
+    }
+
+    /// A page of the artifacts that match.
+    ///
+    /// # Errors
+    /// The request was rejected, as groups, texts and orders are by releases before 0.1.6, or the retries are exhausted.
+    pub async fn list_matching(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
+        let order = match query.order {
+            ListOrder::Id => None,
+            ListOrder::OldestFirst => Some("since"),
+            ListOrder::NewestFirst => Some("-since"),
+        };
+        let parameters = [
+            ("prefix", query.prefix.as_deref().filter(|prefix| !prefix.is_empty())),
+            ("status", query.status.as_deref()),
+            ("group", query.group.as_deref()),
+            ("except_group", query.except_group.as_deref()),
+            ("text", query.text.as_deref()),
+            ("order", order),
+        ];
+        let mut path = with_parameters("/projections", &parameters);
+        page.push_to(&mut path);
+        let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
+        self.call_json(&self.positioned(call)).await
+    }
+
+    /// Counts the artifacts by the groups of their statuses: those whose ids begin with `prefix`, and whose ids or titles contain `text`.
+    ///
+    /// # Errors
+    /// The request was rejected, as it is by releases before 0.1.6, or the retries are exhausted.
+    pub async fn status_groups(&self, prefix: Option<&str>, text: Option<&str>) -> Result<StatusGroups, Error> {
+        let path = with_parameters("/status-groups", &[("prefix", prefix), ("text", text)]);
+        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
+    }
+}
+
+fn with_parameters(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
+    let mut path = path.to_owned();
+    for (name, value) in parameters {
+        if let Some(value) = value {
+            push_query(&mut path, name, value);
+        }
+    }
+    path
+}

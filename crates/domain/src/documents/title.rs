@@ -1,0 +1,58 @@
+//! The title of a document: the field `title`, or else the heading that opens it.
+
+use super::data::{self, Entry};
+use super::fields::{self, Field};
+use super::markup::{quoted, words, words_of_plain_text};
+use super::outline::Outline;
+use super::tables;
+
+/// Below this depth, a key `title` is that of a part. XML has its fields in a header.
+const DEPTH_MAX: usize = 1;
+
+pub(super) fn find(entries: &[Entry], prose: &Outline<'_>) -> Option<String> {
+    let field = Field::named("title");
+    let is_title = |title: &String| !title.is_empty() && !is_slug(title);
+    let in_data = |depth_max: usize| {
+        let entry = data::least_nested(entries, &field).filter(|entry| entry.depth <= depth_max)?;
+        Some(words_of_plain_text(&entry.value)).filter(is_title)
+    };
+    in_data(0)
+        .or_else(|| in_header(prose.header(), &field).filter(is_title))
+        .or_else(|| opening_heading(prose))
+        .or_else(|| tables::value(prose.top(), &field).filter(is_title))
+        .or_else(|| in_data(DEPTH_MAX))
+}
+
+/// A `#` in a title begins no comment.
+fn in_header(header: &[&str], field: &Field) -> Option<String> {
+    let found = fields::outermost(header, field)?;
+    let value =
+        if found.rest.is_empty() || quoted(found.rest).is_some() { found.value() } else { found.unwrapped(found.rest) };
+    let has_markup = found.name.starts_with(['*', '_']) || value.contains("](");
+    Some(if has_markup { words(&value) } else { words_of_plain_text(&value) })
+}
+
+/// A lower heading is the title only if no other is as high: else it begins the first section.
+fn opening_heading(prose: &Outline<'_>) -> Option<String> {
+    let ((line, first), others) = prose.headings.split_first()?;
+    if first.name() == "title" {
+        return prose
+            .section_below(*line)
+            .iter()
+            .map(|line| words(line))
+            .find(|text| text.contains(char::is_alphabetic));
+    }
+    let is_highest = first.level == 1 || others.iter().all(|(_, other)| other.level > first.level);
+    let opens_document = first.level == 1 || *line < prose.header().len();
+    if !is_highest || !opens_document || first.begins_section() || first.introduces_header() {
+        return None;
+    }
+    Some(words(first.text.split("{#").next()?)).filter(|title| !title.is_empty())
+}
+
+/// `pod-security-admission`.
+fn is_slug(title: &str) -> bool {
+    let is_of_slug =
+        |character: char| character.is_ascii_lowercase() || character.is_ascii_digit() || "-_".contains(character);
+    title.contains(['-', '_']) && title.starts_with(char::is_alphanumeric) && title.chars().all(is_of_slug)
+}

@@ -1,0 +1,159 @@
+//! The words that people use for statuses.
+//!
+//! A status need not be among them. They tell a status from a list of choices, a sentence of help, or a link to another record.
+
+const STATUSES: &str = "abandoned accepted active adopted amended approved archived cancelled canceled closed complete completed decided \
+    declined deferred delivered deployed deprecated discontinued discussion done draft dropped experimental final finalized implementable \
+    implemented implementing merged obsolete obsoleted open pending planned postponed proposal proposed provisional published ratified \
+    rejected released replaced retired retracted reverted review shipped stable stagnant superceded superseded wip withdrawn";
+
+/// Words that a status can begin with before its main word: `In review`, `Partially implemented`.
+const MODIFIERS: &str = "awaiting fully in largely mostly needs not partially partly provisionally tentatively under";
+
+/// Words that begin a link to another record: `Supersedes 1. Use files`.
+const LINKS: &str =
+    "amends clarifies complements depends extends refines related relates replaces see supercedes supersedes";
+
+/// No status ends with one of these, so it goes on in the next line.
+const CONNECTIVES: &str = "a an and as at but by for from in of on or since the to via with";
+
+/// What people write for a successor that does not exist.
+const NOTHING: [&str; 8] = ["", "n a", "na", "no", "none", "nothing", "null", "tbd"];
+
+/// How the help of templates begins.
+const HELP: [&str; 8] =
+    ["one of", "choose", "pick one", "select one", "e.g.", "what is the", "describe the", "possible values"];
+
+/// A text with so many different statuses lists them.
+const CHOICES_MIN: usize = 3;
+
+/// A longer text is a sentence.
+const SHORT_WORDS_MAX: usize = 4;
+
+/// An editor may have wrapped a line of this length.
+const WRAPPED_BYTES_MIN: usize = 64;
+
+/// What a text begins with, after symbols and a date.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Opening {
+    Status,
+    /// `Amended by 5. Cache for an hour`.
+    Link,
+    Other,
+}
+
+fn has(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}
+
+fn lower_words(text: &str) -> Vec<String> {
+    let words = text.split(|character: char| !character.is_alphabetic()).filter(|word| !word.is_empty());
+    words.map(str::to_lowercase).collect()
+}
+
+fn count_statuses(words: &[String]) -> usize {
+    STATUSES.split(' ').filter(|status| words.iter().any(|word| word == status)).count()
+}
+
+pub(super) fn opening(text: &str) -> Opening {
+    let words = lower_words(text);
+    let words: Vec<&str> = words.iter().map(String::as_str).take(2).collect();
+    match words[..] {
+        ["amended" | "clarified" | "extended" | "refined", "by"] => Opening::Link,
+        [first, ..] if has(LINKS, first) => Opening::Link,
+        [first, ..] if has(STATUSES, first) => Opening::Status,
+        [first, second] if has(MODIFIERS, first) && has(STATUSES, second) => Opening::Status,
+        _ => Opening::Other,
+    }
+}
+
+/// Whether a field within the section has the status: `Current state: Accepted`.
+pub(super) fn names_status(name: &str) -> bool {
+    lower_words(name).last().is_some_and(|word| has("state status", word))
+}
+
+/// `false` for nothing, a placeholder such as `{status}`, a list of choices, and a sentence of help.
+pub(super) fn may_be_status(text: &str) -> bool {
+    let is_placeholder = text.starts_with('{') || (text.starts_with('<') && text.ends_with('>'));
+    !matches!(text, "" | "~" | "null" | "-" | "…" | "...") && !is_placeholder && !is_choice(text) && !is_help(text)
+}
+
+/// For places where other things are written too: `Accepted` and `Angenommen`, but not `The controller sets it when a pod starts.`
+pub(super) fn is_surely_status(text: &str) -> bool {
+    let is_short = text.split_whitespace().count() <= SHORT_WORDS_MAX && !text.starts_with(char::is_numeric);
+    is_short || opening(text) == Opening::Status || names_successor(text)
+}
+
+/// `provisional|implementable`, `Proposed / Accepted`, `Proposed, Accepted or Rejected`. But `Accepted | 2024-05-01` is a status, and
+/// so is `Accepted, implemented`.
+fn is_choice(text: &str) -> bool {
+    let text = text.replace(" or ", "|");
+    let count = |separators: &[char]| text.split(separators).filter(|part| opening(part) == Opening::Status).count();
+    let is_short = |part: &str| part.split_whitespace().count() <= SHORT_WORDS_MAX;
+    let is_list = text.split(['|', '/', ',']).all(is_short) && count(&['|', '/', ',']) >= CHOICES_MIN;
+    let has_words_only = text.split('|').all(|part| !part.contains([':', '(']) && !part.contains(char::is_numeric));
+    let is_alternative = text.split(['|', '/']).all(is_short) && count(&['|', '/']) >= 2;
+    is_list || is_alternative || count(&['|']) >= CHOICES_MIN || (text.matches('|').count() >= 2 && has_words_only)
+}
+
+/// Whether the lines of a section are a list of choices, one to a line.
+pub(super) fn are_choices(lines: &[String]) -> bool {
+    let is_bare = |line: &&String| {
+        !line.contains(char::is_numeric) && matches!(&lower_words(line)[..], [word] if has(STATUSES, word))
+    };
+    lines.iter().take_while(is_bare).count() >= CHOICES_MIN
+}
+
+/// `What is the status, such as proposed or accepted?`, and `A decision may be "proposed", "accepted" or "superseded".`
+pub(super) fn is_help(text: &str) -> bool {
+    if opening(text) != Opening::Other {
+        return false;
+    }
+    let start = text.trim_start_matches(|character: char| !character.is_alphanumeric()).to_lowercase();
+    let is_question = text.ends_with('?') && text.split_whitespace().count() > SHORT_WORDS_MAX;
+    let words = lower_words(text);
+    let offers = count_statuses(&words) >= CHOICES_MIN && words.iter().any(|word| has("can etc if may or", word));
+    is_question || offers || HELP.iter().any(|help| start.starts_with(help))
+}
+
+/// `Superseded by ADR 9` and `This record was superseded by ADR 9`. But not `Partly superseded by ADR 9`, or `Superseded by: none`.
+pub(super) fn names_successor(text: &str) -> bool {
+    let text = text.to_lowercase().replace("superceded", "superseded").replace("superseded-by", "superseded by");
+    let Some((subject, successor)) = text.split_once("superseded by") else { return false };
+    let subject = lower_words(subject);
+    let is_this_record = match subject.first().map(String::as_str) {
+        None => true,
+        Some("this") => subject.iter().skip(2).all(|word| has("been has is now since was", word)),
+        Some(_) => false,
+    };
+    let is_named =
+        successor.contains(char::is_numeric) || !NOTHING.contains(&lower_words(successor).join(" ").as_str());
+    is_this_record && is_named
+}
+
+/// The first date of the form `2024-05-01`.
+pub(super) fn date_in(text: &str) -> Option<&str> {
+    let mut numbers = text.split(|character: char| !character.is_ascii_digit() && character != '-');
+    numbers.find(|number| number.split('-').map(str::len).eq([4, 2, 2]))
+}
+
+/// Whether a line ends within a phrase: `Superseded by`, `Accepted,` or `Accepted (see`.
+pub(super) fn is_unfinished(line: &str) -> bool {
+    let line = line.trim_end_matches(['*', '_', ' ']);
+    let is_open = |open, close| line.matches(open).count() > line.matches(close).count();
+    let last_word = line.rsplit(' ').next().unwrap_or_default();
+    line.ends_with([',', ';', '—', '–']) || is_open('(', ')') || is_open('[', ']') || has(CONNECTIVES, last_word)
+}
+
+/// Whether a line of a paragraph goes on in the next one. `Accepted` does not go on in `Supersedes ADR 1`.
+pub(super) fn goes_on(line: &str, next: &str) -> bool {
+    let is_single_word = !line.trim().contains(' ');
+    if is_unfinished(line) {
+        true
+    } else if names_successor(next) {
+        next.starts_with(char::is_lowercase) && !is_single_word
+    } else {
+        let is_field = next.split(' ').next().is_some_and(|word| word.ends_with(':'));
+        (next.starts_with(char::is_lowercase) && !is_field) || (line.len() >= WRAPPED_BYTES_MIN && !line.contains("]("))
+    }
+}

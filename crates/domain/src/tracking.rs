@@ -1,0 +1,27 @@
+//! The rules of `plimsoll track`: from the history of files in git to transitions.
+//!
+//! A run keeps no state. It derives all transitions from the history, with ids and times that every run derives alike, and posts them again.
+//! The node recognises the repeats and orders by time, so runs may come in any order, or at once.
+//!
+//! 1. [`Timelines`] replays the commits: the changes of each artifact's status, through moves.
+//! 2. [`transitions`] gives each change its id and its time.
+//! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
+//! 4. [`metadata_transition`] brings title and URL up to date.
+
+mod commits;
+mod ids;
+mod links;
+mod metadata;
+mod plan;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
+pub use self::ids::UNDELETE_PREFIX;
+pub use self::links::Links;
+pub use self::metadata::{metadata_transition, needs_hidden_history};
+pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};
+pub use self::stored::{History, MetadataTransition, Retired, StatusTransition, Stored};
+pub use self::timeline::{Documents, Naming, Skipped, Timeline, Timelines};

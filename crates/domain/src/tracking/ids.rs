@@ -1,0 +1,75 @@
+//! The ids of transitions: `track-`, twelve digits of the commit, and a digest of the content.
+//!
+//! Stores keep these ids. With another formula, a run would post the whole history a second time.
+
+use super::commits::Line;
+use super::stored::StatusTransition;
+use crate::timestamp::UnixNanos;
+
+const PREFIX: &str = "track-";
+
+/// What the ids of `plimsoll undelete` begin with.
+pub const UNDELETE_PREFIX: &str = "undelete-";
+
+/// Enough for a reader of a history to find the commit.
+const COMMIT_DIGITS: usize = 12;
+
+/// 128 bits.
+const DIGEST_DIGITS: usize = 32;
+
+/// Why the status of a commit is posted. Each reason has an id of its own, because a repeat never moves a transition forward.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Reason<'a> {
+    /// The commit has changed the status.
+    Change,
+    /// The commit stands earlier than its date, as when that was in the future at its first post.
+    OwnDate,
+    /// It comes just after the transition with this id.
+    Overrides(&'a str),
+}
+
+impl<'a> Reason<'a> {
+    /// These texts are part of stored ids.
+    const fn hashed(self) -> &'a str {
+        match self {
+            Self::Change => "",
+            Self::OwnDate => "its own date",
+            Self::Overrides(id) => id,
+        }
+    }
+}
+
+/// The status counts too: another `--field` or a later release may read another one from the same commit, and a node refuses a known id
+/// with other content.
+pub(super) fn of_status(artifact: &str, commit: &str, status: &str, reason: Reason<'_>) -> String {
+    derive(commit, &[artifact, commit, status, reason.hashed()])
+}
+
+/// The time counts too, so that a title can come back after another.
+pub(super) fn of_metadata(artifact: &str, commit: &str, [title, url]: [Option<&str>; 2], time: UnixNanos) -> String {
+    derive(commit, &[artifact, commit, title.unwrap_or_default(), url.unwrap_or_default(), &time.to_text()])
+}
+
+fn derive(commit: &str, parts: &[&str]) -> String {
+    let digest = blake3::hash(parts.join("\0").as_bytes()).to_hex();
+    format!("{PREFIX}{commit:.COMMIT_DIGITS$}-{:.DIGEST_DIGITS$}", digest.as_str())
+}
+
+pub(super) fn is_of_track(id: &str) -> bool {
+    id.starts_with(PREFIX)
+}
+
+pub(super) fn is_of_undelete(id: &str) -> bool {
+    id.starts_with(UNDELETE_PREFIX)
+}
+
+/// The first digits of the commit in an id of `track`.
+pub(super) fn commit_digits(id: &str) -> Option<&str> {
+    id.strip_prefix(PREFIX)?.get(..COMMIT_DIGITS)
+}
+
+/// Whether a run has read this status from a commit of this line. An override is no reading: it may be newer than all its commits.
+pub(super) fn is_reading_of(line: &Line, StatusTransition { artifact, id, status, .. }: &StatusTransition) -> bool {
+    let Some(commit) = commit_digits(id).and_then(|digits| line.find(digits)) else { return false };
+    [Reason::Change, Reason::OwnDate].into_iter().any(|reason| of_status(artifact, commit, status, reason) == *id)
+}

@@ -1,0 +1,102 @@
+//! What a node has of an artifact, as its API shows it.
+
+use super::ids;
+use crate::projection::REMOVED;
+use crate::timestamp::UnixNanos;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StatusTransition {
+    pub artifact: String,
+    pub id: String,
+    pub status: String,
+    /// Its `occurred_at`. For a stored transition without one, the time of its stamp.
+    pub time: UnixNanos,
+}
+
+/// A transition with a title, a URL, or both.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MetadataTransition {
+    pub artifact: String,
+    pub id: String,
+    pub title: Option<String>,
+    pub url: Option<String>,
+    pub time: UnixNanos,
+}
+
+/// Transitions, the latest first. One with a status and a title is in both lists.
+#[derive(Debug, Clone, Default)]
+pub struct History {
+    pub statuses: Vec<StatusTransition>,
+    pub metadata: Vec<MetadataTransition>,
+}
+
+/// The latest retirement of an artifact.
+#[derive(Debug, Clone)]
+pub struct Retired {
+    pub at: UnixNanos,
+    pub hidden: History,
+}
+
+/// The default is an unknown artifact.
+#[derive(Debug, Clone, Default)]
+pub struct Stored {
+    pub visible: History,
+    /// For an artifact that has come back, it is only read if [`needs_hidden_history`](super::needs_hidden_history) says so.
+    pub retired: Option<Retired>,
+}
+
+impl Stored {
+    /// The transition that gives the status.
+    pub fn winner(&self) -> Option<&StatusTransition> {
+        self.visible.statuses.first()
+    }
+
+    /// Whether `track` has given it its status.
+    pub fn is_tracked(&self) -> bool {
+        self.winner().is_some_and(StatusTransition::is_tracked)
+    }
+
+    pub fn is_removed(&self) -> bool {
+        self.winner().is_some_and(|winner| winner.status == REMOVED)
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        self.retired.is_some() && self.winner().is_none()
+    }
+
+    /// The visible transitions that `track` has posted.
+    pub fn own(&self) -> History {
+        let mut own = self.visible.clone();
+        own.statuses.retain(|transition| ids::is_of_track(&transition.id));
+        own.metadata.retain(|transition| ids::is_of_track(&transition.id));
+        own
+    }
+
+    /// Does what a node would do with a transition. Returns whether it is new.
+    pub fn accept(&mut self, transition: &StatusTransition) -> bool {
+        let known = self.find(&transition.id).map(|known| known.time);
+        if known.is_some_and(|time| time <= transition.time) {
+            return false;
+        }
+        self.visible.statuses.retain(|other| other.id != transition.id);
+        let history = match &mut self.retired {
+            Some(retired) if transition.time < retired.at => &mut retired.hidden.statuses,
+            _ => &mut self.visible.statuses,
+        };
+        history.retain(|other| other.id != transition.id);
+        history.insert(history.partition_point(|other| other.time > transition.time), transition.clone());
+        known.is_none()
+    }
+
+    pub(super) fn find(&self, id: &str) -> Option<&StatusTransition> {
+        let hidden = self.retired.iter().flat_map(|retired| &retired.hidden.statuses);
+        self.visible.statuses.iter().chain(hidden).find(|transition| transition.id == id)
+    }
+}
+
+impl StatusTransition {
+    /// An undelete only repeats an earlier status. If it counted as another writer, no shallow clone would update the artifact again.
+    pub(super) fn is_tracked(&self) -> bool {
+        ids::is_of_track(&self.id) || ids::is_of_undelete(&self.id)
+    }
+}

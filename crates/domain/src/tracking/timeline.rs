@@ -1,0 +1,319 @@
+//! From the commits that change files to the changes of each artifact's status.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::commits::{BlobId, FileChange, FileCommit};
+use crate::documents::{Document, Format, is_template};
+use crate::id::{ArtifactId, Title};
+use crate::projection::REMOVED;
+use crate::timestamp::UnixNanos;
+
+/// What each version of a file says.
+pub type Documents = BTreeMap<(BlobId, Format), Document>;
+
+/// Which files are documents, and what their ids begin with.
+#[derive(Debug, Clone, Copy)]
+pub struct Naming<'a> {
+    pub prefix: &'a str,
+    pub pathspecs: &'a [String],
+}
+
+/// What the history says about all matching files.
+#[derive(Debug, Default)]
+pub struct Timelines {
+    /// Sorted by id.
+    pub artifacts: Vec<Timeline>,
+    /// The ids that templates would have.
+    pub templates: Vec<String>,
+    /// The files of the newest commit that have never had a status.
+    pub without_status: Vec<String>,
+    /// The files of the newest commit that had a status, and have none now.
+    pub lost_status: Vec<String>,
+    /// The files of the newest commit that cannot be artifacts.
+    pub skipped: Vec<Skipped>,
+}
+
+/// The statuses that one artifact has had.
+#[derive(Debug, Clone)]
+pub struct Timeline {
+    pub artifact: String,
+    /// Oldest first, and never empty.
+    pub(super) changes: Vec<Change>,
+    /// Whether the clone lacks commits before these.
+    pub(super) is_shallow: bool,
+    /// Whether its file has moved to another name. It is then no artifact, unless the store has it already.
+    pub is_former_name: bool,
+    /// `None` if it is deleted or has moved.
+    pub(super) file: Option<File>,
+    /// The commit that moved its file here, if no change has come since.
+    pub(super) arrival: Option<Revision>,
+}
+
+/// A commit that gives an artifact another status.
+#[derive(Debug, Clone)]
+pub(super) struct Change {
+    pub(super) revision: Revision,
+    pub(super) status: String,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Revision {
+    pub(super) commit: String,
+    pub(super) date: Date,
+    /// Whether it is the first commit of a shallow clone: the file may have been like this long before.
+    pub(super) is_cut_off: bool,
+}
+
+/// When a commit was made.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Date {
+    Past(UnixNanos),
+    /// It is dated in the future. The last commit before it that is not has the time `after`, which is 1970 if there is none.
+    Future {
+        after: UnixNanos,
+    },
+}
+
+/// A file as it is now.
+#[derive(Debug, Clone)]
+pub(super) struct File {
+    pub(super) path: Vec<u8>,
+    pub(super) title: Option<Title>,
+    pub(super) has_status: bool,
+    /// The last commit that changed its title or its path.
+    pub(super) named_by: Revision,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Skipped {
+    pub path: String,
+    pub reason: String,
+}
+
+impl Naming<'_> {
+    /// A template is no document, unless a pathspec names it without a wildcard.
+    pub fn is_document(&self, path: &[u8]) -> bool {
+        let path = String::from_utf8_lossy(path);
+        !is_template(&path) || self.pathspecs.iter().any(|pathspec| Self::spells_out(pathspec, &path))
+    }
+
+    /// Whether a pathspec is the end of a path. It is relative to a folder of the clone.
+    pub fn spells_out(pathspec: &str, path: &str) -> bool {
+        let mut name = pathspec.trim_start_matches(":(literal)").trim_start_matches(":(top)").trim_start_matches(":/");
+        while let Some(rest) = name.strip_prefix("./").or_else(|| name.strip_prefix("../")) {
+            name = rest;
+        }
+        path.strip_suffix(name).is_some_and(|folder| folder.is_empty() || folder.ends_with('/'))
+    }
+
+    /// The id for the `files` that have this stem, or why they get none.
+    fn artifact_id(&self, stem: &[u8], files: usize) -> Result<String, String> {
+        let id = self.prefix.to_owned() + str::from_utf8(stem).map_err(|_| "its path is not UTF-8")?;
+        match ArtifactId::parse(id.as_str()) {
+            Err(rule) => Err(format!("its id {rule}")),
+            Ok(_) if files > 1 => Err(format!("{files} files have the id {id}")),
+            Ok(_) => Ok(id),
+        }
+    }
+}
+
+impl Timeline {
+    /// The status that the artifact should have.
+    pub fn status(&self) -> &str {
+        &self.last().status
+    }
+
+    pub fn count_changes(&self) -> usize {
+        self.changes.len()
+    }
+
+    /// Whether no file has its name now.
+    pub const fn is_gone(&self) -> bool {
+        self.file.is_none()
+    }
+
+    /// Whether the transitions to post depend on what the node has.
+    pub const fn depends_on_store(&self) -> bool {
+        self.is_shallow || self.is_former_name || self.is_gone()
+    }
+
+    pub(super) fn last(&self) -> &Change {
+        self.changes.last().expect("a timeline has a change")
+    }
+}
+
+impl Timelines {
+    /// `commits` begins with the oldest.
+    pub fn of(commits: &[FileCommit], documents: &Documents, naming: Naming<'_>, now: UnixNanos) -> Self {
+        let is_shallow = commits.first().is_some_and(|commit| commit.is_cut_off);
+        let mut replay = Replay { documents, naming, is_shallow, names: BTreeMap::new() };
+        let mut last_past = UnixNanos::default();
+        for commit in commits {
+            let time = UnixNanos::default().after(Duration::from_secs(commit.committed_at_s));
+            let date = if time <= now {
+                last_past = time;
+                Date::Past(time)
+            } else {
+                Date::Future { after: last_past }
+            };
+            replay.apply(commit, &Revision { commit: commit.id.clone(), date, is_cut_off: commit.is_cut_off });
+        }
+        let mut timelines = Self::default();
+        for (name, files) in replay.names {
+            match name {
+                Name::Document(stem) => timelines.add(naming.artifact_id(stem, files.present.len()), files, is_shallow),
+                Name::Template(path) => timelines.templates.extend(naming.artifact_id(stem(path), 1)),
+                Name::Elsewhere(_) => {}
+            }
+        }
+        timelines
+    }
+
+    fn add(&mut self, artifact: Result<String, String>, files: Files<'_>, is_shallow: bool) {
+        let Files { present, changes, is_former_name, file, arrival } = files;
+        let paths = present.keys().map(|path| String::from_utf8_lossy(path).into_owned());
+        let artifact = match artifact {
+            Ok(artifact) => artifact,
+            Err(reason) => return self.skipped.extend(paths.map(|path| Skipped { path, reason: reason.clone() })),
+        };
+        if file.as_ref().is_some_and(|file| !file.has_status) {
+            let is_new = changes.is_empty() || is_former_name;
+            if is_new { &mut self.without_status } else { &mut self.lost_status }.extend(paths);
+        }
+        if !changes.is_empty() {
+            self.artifacts.push(Timeline { artifact, changes, is_shallow, is_former_name, file, arrival });
+        }
+    }
+}
+
+/// What a history belongs to while the commits are replayed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Name<'a> {
+    /// A path without its extension.
+    Document(&'a [u8]),
+    Template(&'a [u8]),
+    /// A path that the pathspecs do not match. Its history goes with its file.
+    Elsewhere(&'a [u8]),
+}
+
+/// The files that have one name.
+#[derive(Default)]
+struct Files<'a> {
+    present: BTreeMap<&'a [u8], Option<&'a Document>>,
+    changes: Vec<Change>,
+    is_former_name: bool,
+    file: Option<File>,
+    arrival: Option<Revision>,
+}
+
+struct Replay<'a> {
+    documents: &'a Documents,
+    naming: Naming<'a>,
+    is_shallow: bool,
+    names: BTreeMap<Name<'a>, Files<'a>>,
+}
+
+impl<'a> Replay<'a> {
+    fn apply(&mut self, commit: &'a FileCommit, revision: &Revision) {
+        let names: BTreeMap<&[u8], Name<'a>> =
+            commit.changes.iter().map(|change| (&*change.path, self.name(change))).collect();
+        for change in &commit.changes {
+            let present = &mut self.names.entry(names[&*change.path]).or_default().present;
+            match &change.blob {
+                Some(blob) => {
+                    present.insert(&change.path, self.documents.get(&(blob.clone(), Format::of(&change.path))))
+                }
+                None => present.remove(&*change.path),
+            };
+        }
+        for change in &commit.changes {
+            if let Some(from) = change.moved_from.as_deref().and_then(|path| names.get(path)) {
+                self.move_history(*from, names[&*change.path], revision);
+            }
+        }
+        // Only after the whole commit: a file that gets another extension is neither removed nor there twice.
+        for name in names.values() {
+            let files = self.names.entry(*name).or_default();
+            if files.present.is_empty() && !matches!(name, Name::Document(_)) {
+                files.changes.clear();
+            }
+            files.note(revision);
+        }
+    }
+
+    fn name(&self, change: &'a FileChange) -> Name<'a> {
+        if !change.is_matched {
+            Name::Elsewhere(&change.path)
+        } else if self.naming.is_document(&change.path) {
+            Name::Document(stem(&change.path))
+        } else {
+            Name::Template(&change.path)
+        }
+    }
+
+    /// A name that was deleted before keeps its own history. A shallow clone cannot know whether it was, and so moves none.
+    fn move_history(&mut self, from: Name<'a>, to: Name<'a>, revision: &Revision) {
+        let Some(source) = self.names.get_mut(&from).filter(|source| source.present.is_empty()) else { return };
+        source.is_former_name = true;
+        let changes = source.changes.clone();
+        let target = self.names.entry(to).or_default();
+        if !self.is_shallow && (target.changes.is_empty() || target.is_former_name) {
+            target.changes = changes;
+            target.is_former_name = false;
+            target.arrival = Some(revision.clone());
+        }
+    }
+}
+
+impl Files<'_> {
+    /// Files that share their id leave the artifact as it is.
+    fn note(&mut self, revision: &Revision) {
+        let mut present = self.present.iter().map(|(path, document)| (*path, document.cloned().unwrap_or_default()));
+        let status = match (present.next(), present.next()) {
+            (None, _) => {
+                self.file = None;
+                self.changes.last().map(|_| REMOVED.to_owned())
+            }
+            (Some((path, document)), None) => self.note_file(path, document, revision),
+            _ => None,
+        };
+        if let Some(status) = status.filter(|status| self.changes.last().is_none_or(|last| last.status != *status)) {
+            self.changes.push(Change { revision: revision.clone(), status });
+            self.arrival = None;
+        }
+    }
+
+    /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
+    fn note_file(&mut self, path: &[u8], Document { status, title }: Document, revision: &Revision) -> Option<String> {
+        let before = self.file.take();
+        let is_back = before.is_none();
+        let unchanged = before.filter(|before| before.path == path && before.title == title);
+        let named_by = unchanged.map_or_else(|| revision.clone(), |before| before.named_by);
+        self.file = Some(File { path: path.to_vec(), title, has_status: status.is_some(), named_by });
+        match status {
+            Some(status) => {
+                // Another document has taken the name.
+                if std::mem::take(&mut self.is_former_name) {
+                    self.changes.clear();
+                }
+                Some(status.into())
+            }
+            // A file that exists is not removed.
+            None if is_back => {
+                self.changes.iter().rfind(|change| change.status != REMOVED).map(|change| change.status.clone())
+            }
+            None => None,
+        }
+    }
+}
+
+/// A path without its extension. The dots that a name begins with are part of it.
+pub(super) fn stem(path: &[u8]) -> &[u8] {
+    let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
+    let leading_dots = name.iter().take_while(|byte| **byte == b'.').count();
+    match name.iter().rposition(|byte| *byte == b'.') {
+        Some(dot) if dot > leading_dots => &path[..path.len() - name.len() + dot],
+        _ => path,
+    }
+}

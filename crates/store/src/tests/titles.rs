@@ -1,0 +1,140 @@
+//! Titles and URLs, and the reads that look at a whole prefix.
+
+use plimsoll_domain::projection::SearchTerm;
+
+use super::order::at;
+use super::*;
+use crate::projection::{SinceKey, SinceOrder};
+
+fn title(artifact: &str, id: &str, title: &str) -> Draft {
+    Draft { status: None, title: Some(title.into()), ..draft(artifact, id, "") }
+}
+
+impl Fixture {
+    async fn title(&self) -> Option<String> {
+        let summary = self.projections.summary(&self.tenant, &artifact("spec")).await.unwrap();
+        summary?.metadata.title.map(String::from)
+    }
+
+    /// The ids of all pages of two.
+    async fn by_since(&self, filter: ListFilter<'_>, order: SinceOrder) -> Vec<String> {
+        let (mut ids, mut after) = (Vec::new(), None::<SinceKey>);
+        loop {
+            let page = self.projections.list_by_since(&self.tenant, filter, |_| true, (order, after.as_ref()), 2);
+            let page = page.await.unwrap().unwrap();
+            ids.extend(page.items.into_iter().map(|item| item.artifact.into()));
+            after = page.next;
+            if after.is_none() {
+                return ids;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_title_changes_the_version_and_leaves_the_winner() {
+    let store = Fixture::memory();
+    let before = store.accept(at(5, draft("spec", "t-1", "draft"))).await.token;
+    assert_eq!(store.stored_format(), 5);
+    let titled = store.accept(at(9, title("spec", "t-2", "New"))).await;
+    assert!(titled.superseded && titled.token != before);
+    store.accept(at(7, title("spec", "t-3", "Old"))).await;
+    let winner = store.projections.summary(&store.tenant, &artifact("spec")).await.unwrap().unwrap().winner;
+    assert_eq!(
+        (winner.transition.as_str(), store.title().await.as_deref(), store.stored_format()),
+        ("t-1", Some("New"), 6)
+    );
+    store.accept(at(6, title("spec", "t-2", "New"))).await;
+    assert_eq!(store.title().await.as_deref(), Some("Old"), "a repeat has moved the newer title back");
+    let other = store.post(title("spec", "t-2", "Other")).await;
+    assert!(matches!(other, Err(WriteError::Refused(Refusal::TransitionConflict))), "{other:?}");
+}
+
+#[tokio::test]
+async fn a_title_makes_no_event_and_no_artifact_until_a_status_comes() {
+    let store = Fixture::memory();
+    for round in ["unknown", "retired"] {
+        let before = store.projections.position();
+        store.accept(title("spec", &format!("title-{round}"), round)).await;
+        assert_eq!((store.token("spec").await, store.changes(before).await.artifacts), (None, Vec::new()), "{round}");
+        store.accept(draft("spec", round, "draft")).await;
+        assert_eq!(store.changes(before).await.artifacts[0].metadata.title.as_ref().unwrap().as_str(), round);
+        store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+    }
+    let before = store.projections.position();
+    store.accept(draft("spec", "back", "draft")).await;
+    assert_eq!(store.title().await, None, "the retirement hides it");
+    store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author()).await.unwrap();
+    store.accept(title("spec", "late", "Late")).await;
+    let retirement = &store.changes(before).await.artifacts[0];
+    assert!(retirement.status.is_none() && retirement.metadata.is_empty(), "a title does not hide the retirement");
+}
+
+#[tokio::test]
+async fn a_title_waits_for_the_upgrade_of_all_members() {
+    let store = Fixture::memory();
+    let submit =
+        async |draft| store.projections.submit(&store.tenant, Post { members_know_titles: false, ..post(draft) }).await;
+    let refused = submit(Draft { url: Some("https://a.example".into()), ..draft("spec", "t-1", "draft") }).await;
+    assert!(matches!(refused, Err(WriteError::UpgradeNeeded { protocol: 19, .. })), "{refused:?}");
+    submit(at(5, draft("spec", "t-1", "draft"))).await.unwrap();
+    assert_eq!(store.stored_format(), 5);
+}
+
+async fn documents() -> Fixture {
+    let store = Fixture::memory();
+    for (id, status, since) in [
+        ("api/a", "Accepted.", 3),
+        ("api/rfcs/b", "accepted", 1),
+        ("top", "Draft", 3),
+        ("web/docs/adr/c", "accepted", 3),
+        ("web/docs/adr/old/d", "removed", 2),
+        ("zone/retired", "Draft", 1),
+    ] {
+        store.accept(at(since, draft(id, id, status))).await;
+    }
+    store.accept(title("top", "title", "Größe der Queues")).await;
+    store.projections.retire(&store.tenant, artifact("zone/retired"), Expectation::Any, author()).await.unwrap();
+    store
+}
+
+#[tokio::test]
+async fn pages_in_the_order_of_since_miss_no_artifact_of_the_same_time() {
+    let store = documents().await;
+    let listed = ListFilter { except_group: Some("removed"), ..ListFilter::default() };
+    assert_eq!(store.by_since(listed, SinceOrder::NewestFirst).await, ["api/a", "top", "web/docs/adr/c", "api/rfcs/b"]);
+    let accepted = ListFilter { group: Some("accepted"), ..ListFilter::default() };
+    assert_eq!(store.by_since(accepted, SinceOrder::OldestFirst).await, ["api/rfcs/b", "api/a", "web/docs/adr/c"]);
+    for (text, expected) in [("GRO\u{308}ß", "top"), ("RFC", "api/rfcs/b")] {
+        let term = SearchTerm::new(text);
+        let filter = ListFilter { text: Some(&term), ..ListFilter::default() };
+        assert_eq!(store.by_since(filter, SinceOrder::OldestFirst).await, [expected]);
+    }
+}
+
+#[tokio::test]
+async fn the_census_has_groups_and_folders_without_retired_artifacts() {
+    let store = documents().await;
+    let census = async |prefix| {
+        let census =
+            store.projections.census(&store.tenant, ListFilter { prefix, ..ListFilter::default() }).await.unwrap();
+        let groups = census
+            .groups
+            .iter()
+            .map(|item| format!("{} {} {} {:?}", item.group, item.count, item.oldest.get(), item.spellings));
+        groups
+            .chain(census.folders.iter().map(|folder| format!("{} {}", folder.path, folder.deepest)))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        census("").await,
+        [
+            r#"accepted 3 1 ["accepted", "Accepted."]"#,
+            r#"draft 1 3 ["Draft"]"#,
+            r#"removed 1 2 ["removed"]"#,
+            "api/ api/",
+            "web/ web/docs/adr/"
+        ]
+    );
+    assert_eq!(census("api/r").await, [r#"accepted 1 1 ["accepted"]"#, "api/rfcs/ api/rfcs/"]);
+}

@@ -1,0 +1,76 @@
+//! The JSON of the list of artifacts, and of its counts.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// An artifact in a list, without its refs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProjectionSummary {
+    /// The artifact.
+    pub artifact_id: String,
+    /// Its status.
+    pub status: String,
+    /// The group of the status, such as `accepted` for `Accepted (2024-03-01)`. Releases before 0.1.6 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub group: Option<String>,
+    /// Since when it has this status: when that transition happened, or else when it was first accepted. Releases before 0.1.6 leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, format = DateTime)]
+    pub since: Option<String>,
+    /// Its title, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    /// The address of its document, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
+    /// The transition that set the status.
+    pub transition_id: String,
+    /// The version of the artifact.
+    pub committed_version: String,
+    /// The time of the version.
+    pub updated_at: String,
+}
+
+/// A page of the list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProjectionPage {
+    /// The artifacts of this page, in the order that was asked for. A page can have fewer than `limit` items, or none, and still have a next one, because a
+    /// filter reads a limited number of rows for each page.
+    pub items: Vec<ProjectionSummary>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
+}
+
+/// How many artifacts have which status.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StatusGroups {
+    /// The groups in use, the largest first.
+    pub items: Vec<StatusGroup>,
+    /// The next level of ids below the prefix, sorted: at most 100. Each is a prefix, and ends with `/`.
+    #[schema(example = json!(["web/"]))]
+    pub folders: Vec<String>,
+    /// For each of `folders`, the deepest folder that has all its artifacts.
+    #[schema(example = json!(["web/docs/adr/"]))]
+    pub deepest_folders: Vec<String>,
+    /// `false` if the prefix has over 250,000 artifacts. Only the first 250,000 are counted then.
+    pub complete: bool,
+}
+
+/// The artifacts whose statuses are spellings of one status.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StatusGroup {
+    /// The status in lower case, without symbols and qualifiers.
+    #[schema(example = "accepted")]
+    pub group: String,
+    /// The number of artifacts.
+    pub count: u64,
+    /// The oldest `since` among them.
+    #[schema(format = DateTime)]
+    pub since: String,
+    /// The statuses as they are written, the most frequent first: at most 10.
+    pub spellings: Vec<String>,
+}

@@ -1,0 +1,146 @@
+//! Titles, links, moves and templates, and what a run says about its documents.
+
+use plimsoll_tests::cli::run;
+use plimsoll_tests::trace::transition;
+use serde_json::{Value, json};
+
+use super::project::{Project, remarks};
+
+/// Long enough for git to find it again after a move with a change.
+fn adr(title: &str, status: &str) -> String {
+    format!("# {title}\n\n## Status\n\n{status}\n\n## Context\n\n{}", format!("{title} is about this.\n").repeat(10))
+}
+
+fn get(project: &Project, artifact: &str) -> Value {
+    run(&project.node.url, &["get", artifact]).json()
+}
+
+#[test]
+fn a_document_keeps_its_history_through_moves_from_outside_the_pathspecs() {
+    let project = Project::new();
+    // More sources than git is asked for one by one, and at the top of the repository.
+    let others: Vec<String> = (0..40).map(|number| format!("{number}.txt")).collect();
+    others.iter().for_each(|name| project.write(name, &adr(name, "Draft")));
+    project.write("drafts/queues.txt", &adr("Queues", "Proposed"));
+    project.commit(&[]);
+    project.git(&["mv", "drafts", "review"]);
+    project.write("review/queues.txt", &adr("Queues", "Accepted"));
+    project.commit(&[]);
+    project.write("adr/README.md", "");
+    project.git(&["mv", "review/queues.txt", "adr/7.md"]);
+    project.git(&[&["mv"], &others.iter().map(String::as_str).collect::<Vec<_>>()[..], &["adr"]].concat());
+    project.commit(&[]);
+    assert_eq!(project.track_in(&project.root().join("adr"), &["."]).json()["artifacts"], 41);
+    assert_eq!(project.history("adr/7", "status"), ["Proposed", "Accepted"]);
+    assert_eq!(get(&project, "adr/7")["since"], "2020-01-01T00:01:00.000000000+00:00");
+    assert_eq!(get(&project, "adr/39")["since"], "2020-01-01T00:00:00.000000000+00:00");
+    assert_eq!(project.statuses().len(), 41);
+}
+
+#[test]
+fn templates_and_former_names_in_the_store_are_named_with_the_command_that_retires_them() {
+    let project = Project::new();
+    project.write("0000-template.md", &adr("Title", "Draft"));
+    project.write("it's old.md", &adr("Queues", "Accepted"));
+    project.commit(&[]);
+    project.track_all(&["*.md"]);
+    assert_eq!(project.statuses(), ["it's old=Accepted"]);
+    project.track_all(&["0000-template.md"]);
+    project.git(&["mv", "it's old.md", "new.md"]);
+    project.commit(&[]);
+    let command = remarks(&project.track(&["*.md"]), "leftovers", "command");
+    assert_eq!(command, [r"plimsoll delete 0000-template 'it'\''s old'"]);
+    assert_eq!(run(&project.node.url, &["delete", "0000-template", "it's old"]).lines().len(), 2);
+    assert_eq!(project.track(&["*.md"]).remarks, "");
+    assert_eq!(project.statuses(), ["new=Accepted"]);
+}
+
+#[test]
+fn shallow_jobs_post_a_title_and_a_link_only_when_they_change() {
+    let project = Project::new();
+    let mut counts = Vec::new();
+    for (title, status) in
+        [("Queues", "Draft"), ("Queues", "Draft"), ("Queues", "Final"), ("Jobs", "Final"), ("Jobs", "Final")]
+    {
+        project.write("a b.md", &adr(title, status));
+        project.commit(&[]);
+        let clone = project.clone_with("--depth=1");
+        project.git(&[
+            "-C",
+            plimsoll_tests::cli::text(&clone),
+            "remote",
+            "set-url",
+            "origin",
+            "https://ci:secret@github.com/acme/web.git",
+        ]);
+        let totals = project.track_in(&clone, &["*.md"]).json();
+        counts.push(json!([totals["new"], totals["titles"]]));
+    }
+    assert_eq!(json!(counts), json!([[1, 1], [0, 0], [1, 0], [0, 1], [0, 0]]));
+    let shown = get(&project, "a b");
+    assert_eq!([&shown["title"], &shown["url"]], ["Jobs", "https://github.com/acme/web/blob/main/a%20b.md"]);
+    project.track_all(&["*.md", "--link", "https://git.example/web/{path}"]);
+    assert_eq!(get(&project, "a b")["url"], "https://git.example/web/a%20b.md");
+}
+
+#[test]
+fn a_commit_that_is_pushed_after_an_undelete_gives_the_status_and_the_title() {
+    let project = Project::new();
+    project.write("a.md", &adr("Queues", "Proposed"));
+    project.commit(&[]);
+    project.track_all(&["a.md"]);
+    project.write("a.md", &adr("Jobs", "Accepted"));
+    project.commit(&[]);
+    for command in ["delete", "undelete"] {
+        assert_eq!(run(&project.node.url, &[command, "a"]).code, 0);
+    }
+    for branch in ["HEAD", "HEAD~1", "HEAD"] {
+        project.track_all(&["a.md", "--branch", branch]);
+        assert_eq!([&get(&project, "a")["status"], &get(&project, "a")["title"]], ["Accepted", "Jobs"], "{branch}");
+    }
+}
+
+#[test]
+fn an_artifact_that_another_writer_brings_back_gets_its_title_again() {
+    let project = Project::new();
+    project.write("a.md", &adr("Queues", "Proposed"));
+    project.commit(&[]);
+    project.track_all(&["a.md"]);
+    assert_eq!(run(&project.node.url, &["delete", "a"]).code, 0);
+    assert_eq!(project.node.post(&transition("a", "by-hand", "Proposed", &[])).status, 201);
+    assert_eq!([1, 0].map(|_| project.track(&["a.md"]).json()["titles"].clone()), [1, 0]);
+    assert_eq!(get(&project, "a")["title"], "Queues");
+}
+
+#[test]
+fn the_run_says_which_field_it_reads_and_what_it_does_not_find() {
+    let project = Project::new();
+    project.write("rfcs/1.md", "---\nstage: accepted\n---\n");
+    project.write("plans/1.md", "Phase: Draft\n");
+    project.commit(&[("lost.md", "Draft")]);
+    project.write("lost.md", "# No more\n");
+    project.commit(&[]);
+    let rfcs = project.track(&["rfcs", "rfc/*.md", ":!other"]);
+    assert_eq!([remarks(&rfcs, "field", "field"), remarks(&rfcs, "unmatched", "pathspec")], [["stage"], ["rfc/*.md"]]);
+    assert_eq!(remarks(&project.track(&["plans"]), "no_field", "likeliest"), ["phase"]);
+    assert_eq!(remarks(&project.track(&["lost.md"]), "lost_status", "path"), ["lost.md"]);
+    assert_eq!(project.statuses(), ["lost=Draft", "rfcs/1=accepted"]);
+}
+
+#[test]
+fn a_run_on_a_branch_that_is_not_merged_warns_unless_it_names_that_branch() {
+    let project = Project::new();
+    project.commit(&[("a.md", "Draft")]);
+    let clone = project.clone_with("--quiet");
+    let git = |arguments: &[&str]| project.git(&[&["-C", plimsoll_tests::cli::text(&clone)], arguments].concat());
+    let warns = |options: &[&str]| {
+        remarks(&project.track_in(&clone, &[&["a.md"], options].concat()), "other_branch", "default_branch")
+    };
+    git(&["commit", "--allow-empty", "--message", "Not pushed yet"]);
+    assert_eq!(warns(&[]), [""; 0]);
+    git(&["switch", "--create", "idea"]);
+    assert_eq!(warns(&[]), ["origin/main"]);
+    assert_eq!(warns(&["--branch", "idea"]), [""; 0]);
+    git(&["reset", "--hard", "origin/main"]);
+    assert_eq!(warns(&[]), [""; 0]);
+}
