@@ -30,7 +30,7 @@ peers:
 tokensSecret: plimsoll-tokens
 
 tls:
-  # A Secret with ca.pem, node.pem and node.key of `plimsoll tls node`. Without it, cert-manager issues the certificate.
+  # A Secret with ca.pem, node.pem and node.key of `plimsoll cluster tls node`. Without it, cert-manager issues the certificate.
   secret: ""
   # The issuer for cert-manager, with `name` and `kind`. Without it, the chart creates a CA. Any certificate of this issuer can join the cluster.
   issuerRef: {}

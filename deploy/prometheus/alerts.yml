@@ -149,7 +149,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} found conflicting writes (rule {{ $labels.rule }}): plimsoll explain shows them"
+          summary: "{{ $labels.instance }} found conflicting writes (rule {{ $labels.rule }}): plimsoll artifacts explain shows them"
           section: docs/operate/troubleshooting.md#plimsollconflicts
 
   - name: plimsoll-cluster

@@ -35,7 +35,7 @@ before(async () => {
 after(() => browser.close());
 
 test("the matrix shows a backport and a revert, and titles stay text", async () => {
-  await shows(tab, ["v1.0.1", "1 change waits, 1 leaves"], ".places");
+  await shows(tab, ["v1.0.1", "The next deployment adds 1 change and removes 1"], ".places");
   await visit("/environments");
   await shows(tab, ["It waits for production", "reverted by #3", MARKUP]);
   const cells = await tab

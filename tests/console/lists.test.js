@@ -54,6 +54,6 @@ test("the latest changes name their authors, and a retirement leads to the retir
   const tab = await open(browser, node);
   await shows(tab, ["specs/kept draft by ops", "specs/dropped was retired by ops"], "#lately");
   await follow(tab, "specs/dropped");
-  await shows(tab, [/Retired .* ago by ops/, "plimsoll undelete specs/dropped", "approved by ops"]);
+  await shows(tab, [/Retired .* ago by ops/, "plimsoll artifacts undelete specs/dropped", "approved by ops"]);
   await tab.close();
 });

@@ -139,15 +139,16 @@ test("when its node is killed, a page keeps its data, tells their age, and offer
 test("without a quorum, pages show what the node has, and say so", async () => {
   const [home, directive] = [await open(browser, eu), await open(browser, eu, "/console/directive?id=login")];
   await Promise.all([us.kill(), ap.kill()]);
-  await shows(home, "This node cannot reach ap and us", "#attention li:only-child");
+  await shows(home, "No contact with any other region", "#attention li:only-child");
   const report = { commit: `acme/web@${cluster.git("rev-parse", "HEAD")}` };
   await eu.call("PUT", "/environments/eu-production", report, { prefer: "respond-async" });
   await shows(home, "eu-production pending", ".places");
-  await shows(directive, ["This node cannot reach ap and us", "Log in."]);
+  await shows(directive, ["This node has no quorum of the ledger", "Log in."]);
+  await shows(directive, "No contact with any other region", "footer");
   await isSound(home);
   await isSound(directive);
-  await home.getByRole("link", { name: "This node cannot reach" }).click();
-  await shows(home, ["This node cannot reach ap and us.", "1 of 3 voters"]);
+  await home.getByRole("main").getByRole("link", { name: "No contact with" }).click();
+  await shows(home, ["eu is probably cut off", "1 of 3 voters is in contact", "They have 2 of 3 voters"]);
   await isSound(home);
 
   await us.start();
@@ -161,7 +162,7 @@ test("a cluster without a ledger shows its artifacts, and how to form one", asyn
   await shows(tab, ["Nothing. All regions are up to date.", "eu-central-1 spec-a draft"]);
   await isSound(tab);
   await tab.getByRole("link", { name: "Directives" }).click();
-  await shows(tab, ["This cluster has no ledger yet", "plimsoll ledger init"]);
+  await shows(tab, ["This cluster has no ledger yet", "plimsoll cluster ledger init"]);
   await isSound(tab);
   await node.call("POST", "/cluster/ledger");
   await shows(tab, "There are no directives yet");

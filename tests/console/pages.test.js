@@ -148,13 +148,13 @@ test("the keyboard alone finds a change, opens its package, and copies the comma
   await tab.keyboard.press("Enter");
   await shows(tab, "Copied", ".said");
   const copied = await tab.evaluate(() => navigator.clipboard.readText());
-  assert.equal(copied, `plimsoll pull ${story.site.manifest_digest} site`);
+  assert.equal(copied, `plimsoll packages pull ${story.site.manifest_digest} site`);
 });
 
 test("a reader sees the regions, and the nodes need the scope admin", async () => {
   const reader = await open(browser, eu, "/console/cluster", { token: READER });
-  await shows(reader, ["All regions are up to date", "needs a token with the scope admin"]);
-  assert.equal(await reader.locator("table").count(), 0);
+  await shows(reader, ["In contact with all regions", "It has a quorum.", "needs a token with the scope admin"]);
+  assert.doesNotMatch(await reader.innerText("main"), /voters|Leads|Try a partition/);
   await isSound(reader);
   await reader.close();
 });

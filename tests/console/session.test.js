@@ -160,10 +160,10 @@ test("plimsoll dev prints an address that needs no sign-in, and tells a story", 
   await tab.locator("#q-help").getByRole("link").click();
   await shows(tab, "In eu-production, not yet in us-production");
   await tab.getByRole("link", { name: "Environments" }).click();
-  await shows(tab, ["reverted by #6", "Runs in eu-production #9", "2 changes wait, 1 leaves"]);
+  await shows(tab, ["reverted by #6", "Runs in eu-production #9", "adds 2 changes and removes 1", "Green since"]);
   if (process.env.README_SCREENSHOT) {
     await tab.setViewportSize({ width: 1100, height: 600 });
-    await tab.screenshot({ path: process.env.README_SCREENSHOT, fullPage: true });
+    await tab.screenshot({ path: `${process.env.README_SCREENSHOT}/console.png`, fullPage: true });
   }
   await tab.goto(`${printed.console}/artifact?id=spec-remember-device`);
   await shows(tab, ["acme/auth#52 counts", "acme/auth#51 was replaced"]);

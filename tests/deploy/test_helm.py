@@ -261,7 +261,7 @@ def test_the_chart_has_the_version_of_the_program():
 def secret_of_plimsoll_tls(folder):
     """Runs the commands of the manual, but for kubectl."""
     manual = (ROOT / "docs/operate/kubernetes.md").read_text()
-    commands = re.search(r"^plimsoll tls ca.*?(?=^kubectl)", manual, re.MULTILINE | re.DOTALL)[0]
+    commands = re.search(r"^plimsoll cluster tls ca.*?(?=^kubectl)", manual, re.MULTILINE | re.DOTALL)[0]
     script = f'plimsoll() {{ {shlex.quote(str(BINARY))} "$@"; }}\n{commands}'
     subprocess.run(["bash", "-ec", script], cwd=folder, check=True)
     return {file.name: file.read_text() for file in (folder / "tls").iterdir()}

@@ -6,9 +6,11 @@ mod dev_repository;
 mod import;
 mod mirror;
 mod order;
+mod spellings;
 mod titles;
 mod tokens_and_regions;
 mod track;
+mod tutorial;
 mod undelete;
 mod validation;
 

@@ -22,6 +22,7 @@ mod order;
 mod packages;
 mod phases;
 mod planes;
+mod probes;
 mod processes;
 mod purging;
 mod pushes;

@@ -15,8 +15,8 @@ const FORWARDS: &[&str] = &["plimsoll-domain", "plimsoll-store", "plimsoll-clust
 /// The one crate that may turn it on, in the product it runs.
 const MAY_PLANT: &str = "plimsoll-sim";
 
-/// The page that tells what each of them is, and what a run needs to show it.
-const PAGE: &str = "docs/internals/planted-bugs.md";
+/// The file that declares the bugs. The comment of each says what it breaks, and what a run needs to show it.
+const DECLARATIONS: &str = "crates/domain/src/planted.rs";
 
 fn packages() -> Vec<Value> {
     let output = command("cargo", &["metadata", "--format-version", "1", "--no-deps", "--offline"]).unwrap();
@@ -59,18 +59,22 @@ fn only_the_simulation_turns_planted_bugs_on() {
 fn each_planted_bug_is_in_the_product_and_documented() {
     let mut product = String::new();
     for path in crate::tidy::tracked(&["rs"]) {
-        if path.starts_with("crates/") && path != "crates/domain/src/planted.rs" {
+        if path.starts_with("crates/") && path != DECLARATIONS {
             product.push_str(&fs::read_to_string(root().join(&path)).unwrap());
         }
     }
-    let page = fs::read_to_string(root().join(PAGE)).unwrap();
+    let declarations = fs::read_to_string(root().join(DECLARATIONS)).unwrap();
     let mut missing = Vec::new();
     for bug in Bug::ALL {
         if !product.contains(&format!("planted::has(Bug::{bug:?})")) {
             missing.push(format!("{bug} is planted nowhere"));
         }
-        if !page.contains(&format!("| `{bug}` |")) {
-            missing.push(format!("{PAGE} does not tell of {bug}"));
+        let (above, _) = declarations.split_once(&format!("\n    {bug:?} = ")).unwrap();
+        let comment = Vec::from_iter(above.lines().rev().take_while(|line| line.starts_with("    ///"))).concat();
+        for word in ["Breaks", "Needs"] {
+            if !comment.contains(word) {
+                missing.push(format!("the comment of {bug} has no sentence that begins with {word}"));
+            }
         }
     }
     assert_eq!(missing, Vec::<String>::new());

@@ -1,4 +1,4 @@
-//! One node beside `plimsoll bench floor`, the server that does the least possible work.
+//! One node beside `plimsoll cluster bench floor`, the server that does the least possible work.
 
 use plimsoll_tests::cli::{self, Background, text};
 use plimsoll_tests::node::Start;

@@ -19,7 +19,7 @@ pub(crate) struct Found {
 }
 
 impl Found {
-    /// The figures of one operation in a report of `plimsoll bench`.
+    /// The figures of one operation in a report of `plimsoll cluster bench`.
     pub(crate) fn in_report(report: &Value, operation: &str) -> Self {
         let operations = report["operations"].as_array().expect("a report has operations");
         let of = operations.iter().find(|found| found["operation"] == operation).expect("the operation is reported");
@@ -29,7 +29,7 @@ impl Found {
     }
 }
 
-/// Fills a node with the artifacts that `plimsoll bench` uses.
+/// Fills a node with the artifacts that `plimsoll cluster bench` uses.
 pub(crate) fn prepare(node: &Node, artifacts: u32, transitions_each: u32) {
     let bench = format!("bench post --prepare-only --artifacts {artifacts} --transitions {transitions_each}");
     let prepared = cli::run(&node.url, &Vec::from_iter(bench.split(' ')));

@@ -2,6 +2,7 @@
 
 mod data;
 mod groups;
+mod nouns;
 #[cfg(test)]
 mod reference;
 
@@ -22,9 +23,9 @@ use crate::serve::ServeArguments;
 
 pub(crate) use data::DataCommand;
 pub(crate) use groups::{command, parse};
+pub(crate) use nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
 
-/// Plimsoll stores the status of what your team works on, such as specs, pull requests and builds, and replicates it between
-/// regions.
+/// A spec has a status. Every region knows it, also when cut off. Its pull requests lead to production.
 ///
 /// Commands talk to the node in --url or PLIMSOLL_URL, with the API token in PLIMSOLL_TOKEN. With several nodes of one cluster, the
 /// nearest one is used, and the next nearest if it fails.
@@ -44,48 +45,43 @@ Examples:
   Try it, with three nodes on this machine:
     $ plimsoll dev
 
-  See how far a pull request has come, and what it waits for:
-    $ plimsoll where acme/web#3
+  Post the statuses of the documents in a folder of git, and list them:
+    $ plimsoll track 'docs/adr/*.md'
+    $ plimsoll list
 
-  Post the status of a spec, then read it:
-    $ plimsoll post transition.json
-    $ plimsoll get spec-login-flow
+  Cut a region of the demo off, and reconnect it:
+    $ plimsoll dev cut ap
+    $ plimsoll dev heal
 
-  Read your own write in another region, and wait up to 30 seconds for it:
-    $ plimsoll --url http://tokyo.example:7171 cursor spec-login-flow --contains T-1 --wait 30
+  Link a pull request to a spec, and see how far it has come:
+    $ plimsoll set docs/adr/0002-queue-jobs --pull-request https://github.com/acme/web/pull/3
+    $ plimsoll where docs/adr/0002-queue-jobs
 
   Use the nearest of three nodes, and another one if it fails:
     $ export PLIMSOLL_URL=http://tokyo:7171,http://paris:7171,http://lima:7171
     $ plimsoll get spec-login-flow
 
   List all artifacts in review, for a script:
-    $ plimsoll --output json list --all --status in_review | jq -r .artifact_id
-
-  Push a build in CI, and pull it in another region:
-    $ plimsoll push dist --name site --producer ci --subject acme/web@4f1c2e9
-    $ plimsoll pull blake3:013c… site
-
-  Build each new head of a branch, and wait until a commit is safe to deploy:
-    $ plimsoll validation worker web/main -- ./ci/test.sh
-    $ plimsoll validation wait web/main --until-green 4f1c2e9 --timeout 30m";
+    $ plimsoll --output json list --all --status in_review | jq -r .artifact_id";
 
 fn long_help() -> String {
     format!("{EXAMPLES}\n\n{}", exit::TABLE)
 }
 
-/// A command.
+/// A command, by its released name. [`groups`] puts some of them below nouns.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Start a cluster on this machine, with a guided tour
     ///
-    /// It has three nodes in three regions, with real data. The tour posts a transition and reads its cursor, cuts a node off and
-    /// reconnects it, follows a change to production, and kills the leader of the ledger. The nodes run until Ctrl-C.
+    /// It has three nodes in three regions, with sample data and a console. The tour posts a transition and reads its cursor, cuts a region
+    /// off and reconnects it, and follows a change to production. The nodes run until Ctrl-C.
     ///
     /// With --repository, it starts one node that follows your own repository, for `plimsoll where`.
     #[command(after_help = "\
 Examples:
   $ plimsoll dev
   $ plimsoll dev --repository .
+  $ plimsoll dev --full-tour
   $ plimsoll dev --nodes 1
   $ plimsoll dev --data-dir ./plimsoll-dev --engine redb")]
     Dev(DevArguments),
@@ -127,19 +123,19 @@ Examples:
     /// Stop the node first. A migration that is interrupted changes nothing, and one that is repeated has no effect.
     #[command(after_help = "\
 Example:
-  $ plimsoll migrate --data-dir /var/lib/plimsoll --dry-run
+  $ plimsoll cluster migrate --data-dir /var/lib/plimsoll --dry-run
   already has format 4: nothing to do")]
     Migrate(MigrateArguments),
-    /// Export the statuses in a data directory as files for `plimsoll import`
+    /// Export the statuses in a data directory as files for `plimsoll artifacts import`
     ///
     /// Use it to move to another cluster or storage engine. Each tenant gets its own file: import it with an API token of that tenant.
     /// Transitions keep their ids and their order, and get new timestamps. Retired artifacts are only listed, in TENANT.retired.
     #[command(after_help = "\
 Example:
-  $ plimsoll export --data-dir /var/lib/plimsoll exported
+  $ plimsoll artifacts export --data-dir /var/lib/plimsoll exported
   exported 120000 transitions
     exported/acme.ndjson
-  $ plimsoll import exported/acme.ndjson")]
+  $ plimsoll artifacts import exported/acme.ndjson")]
     Export(ExportArguments),
     /// Commands that send requests to a node.
     #[command(flatten)]
@@ -160,7 +156,7 @@ Examples:
     #[command(after_help = "\
 Example:
   $ plimsoll man ~/.local/share/man/man1
-  $ man plimsoll-import")]
+  $ man plimsoll-track")]
     Man {
         /// The folder for the pages. It is created if it is missing.
         folder: PathBuf,
@@ -186,7 +182,7 @@ mod tests {
 
     #[test]
     fn debug_output_redacts_the_token() {
-        let arguments = Arguments::try_parse_from(["plimsoll", "list", "--token", "sesame"]).unwrap();
+        let arguments = parse(["plimsoll", "list", "--token", "sesame"]).unwrap();
         let printed = format!("{arguments:?}");
         assert!(printed.contains("redacted") && !printed.contains("sesame"), "{printed}");
     }
@@ -197,7 +193,7 @@ mod tests {
             ["plimsoll", "--output", "json", "list", "--timeout", "0.5"],
             ["plimsoll", "list", "--output", "json", "--timeout", "0.5"],
         ] {
-            let arguments = Arguments::try_parse_from(line).unwrap();
+            let arguments = parse(line).unwrap();
             assert_eq!(arguments.global.output, Format::Json);
             assert_eq!(arguments.global.timeout, Duration::from_millis(500));
         }
@@ -209,7 +205,7 @@ mod tests {
             &["plimsoll", "list", "--url", "http://a,http://b"][..],
             &["plimsoll", "--url", "http://a", "--url", "http://b", "list"],
         ] {
-            assert_eq!(Arguments::try_parse_from(line).unwrap().global.url, ["http://a", "http://b"]);
+            assert_eq!(parse(line).unwrap().global.url, ["http://a", "http://b"]);
         }
     }
 
@@ -225,7 +221,7 @@ mod tests {
             &["plimsoll", "tls", "node", "--ca", "d", "--out", "d"],
             &["plimsoll", "launch"],
         ] {
-            assert_eq!(Arguments::try_parse_from(line).unwrap_err().exit_code(), 2, "{line:?}");
+            assert_eq!(parse(line).unwrap_err().exit_code(), 2, "{line:?}");
         }
     }
 }

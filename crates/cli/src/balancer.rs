@@ -12,7 +12,7 @@ pub(crate) async fn refuse_balancer(client: &Client, command: &str) -> Result<()
     }
     let detail = format!(
         "`plimsoll {command}` is about one node, but the URL is a load balancer: the nodes {} answer there\n  \
-         Nothing was done. Give the URL of that node itself; `plimsoll members` lists them.",
+         Nothing was done. Give the URL of that node itself; `plimsoll cluster members` lists them.",
         node_ids.join(", ")
     );
     Err(Failure::Config { detail })

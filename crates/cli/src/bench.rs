@@ -1,4 +1,4 @@
-//! `plimsoll bench`: how fast is a node, and how fast could it be?
+//! `plimsoll cluster bench`: how fast is a node, and how fast could it be?
 //!
 //! The one idea: a latency counts from the moment a request was *due*, not from the moment the generator got round to
 //! sending it. See [`schedule`] for the two loops, [`workload`] for what is asked, [`connection`] for why the client is
@@ -55,7 +55,7 @@ use crate::printer::{Lines, Printer};
 /// The connections of the cases that are about many.
 const CONNECTIONS: u32 = 64;
 
-/// Runs `plimsoll bench`; blocks until it is done. Whatever needs a runtime gets one on a thread of its own.
+/// Runs `plimsoll cluster bench`; blocks until it is done. Whatever needs a runtime gets one on a thread of its own.
 pub(crate) fn run(arguments: &BenchArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
     match &arguments.command {
         BenchCommand::Cursor(load) => run_load(load, Mix::Cursor, global, printer),

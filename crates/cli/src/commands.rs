@@ -9,7 +9,9 @@ use clap_complete::Shell;
 use plimsoll_client::{Client, RetryPolicy};
 use serde_json::json;
 
-use crate::arguments::{Arguments, Command, DataCommand, command};
+use crate::arguments::{
+    Arguments, Command, DataCommand, EnvironmentsCommand, PackagesCommand, RepositoriesCommand, command,
+};
 use crate::cluster::{ledger, members, tls};
 use crate::comparison::CompareArguments;
 use crate::failure::Failure;
@@ -43,7 +45,7 @@ pub(crate) fn run(arguments: &Arguments, printer: &mut Printer) -> Result<(), Fa
         Command::Completions { shell } => completions(*shell, printer),
         Command::Man { folder } => manual_pages(folder, printer),
         Command::Serve(arguments) => serve::serve(arguments, printer),
-        Command::Dev(arguments) => dev::dev(arguments, printer),
+        Command::Dev(arguments) => dev::run(arguments, global, printer),
         Command::Backup(arguments) => backup::backup(arguments, global, printer),
         Command::Restore(arguments) => backup::restore(arguments, global, printer),
         Command::Migrate(arguments) => migrate::migrate(arguments, printer),
@@ -105,9 +107,11 @@ pub(crate) async fn ask(
     match command {
         DataCommand::Where(arguments) => whereabouts::run(client, arguments, printer).await,
         DataCommand::Compare(arguments) => comparison::run(client, arguments, printer).await,
-        DataCommand::Repositories { pages } => repositories::list(client, pages, printer).await,
+        DataCommand::Repositories { command: Some(RepositoriesCommand::List { pages }), .. }
+        | DataCommand::Repositories { command: None, pages } => repositories::list(client, pages, printer).await,
         DataCommand::Deployed(arguments) => environments::deployed(client, arguments, printer).await,
-        DataCommand::Environments { pages, consistency } => {
+        DataCommand::Environments { command: Some(command), .. } => ask_environments(client, command, printer).await,
+        DataCommand::Environments { command: None, pages, consistency } => {
             environments::list(client, pages, *consistency, printer).await
         }
         DataCommand::Environment(arguments) => environments::run(client, arguments, printer).await,
@@ -128,11 +132,12 @@ pub(crate) async fn ask(
             post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
         }
         DataCommand::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
-        DataCommand::Directive(command) => directives::run(client, command, printer).await,
+        DataCommand::Directives(command) => directives::run(client, command, printer).await,
         DataCommand::Validation(command) => validation::run(client, command, printer).await,
         DataCommand::Push(arguments) => packages::push(client, arguments, printer).await,
         DataCommand::Pull { package, folder } => packages::pull(client, package, folder, printer).await,
-        DataCommand::Packages(arguments) => packages::list(client, arguments, printer).await,
+        DataCommand::Packages { command: Some(command), .. } => ask_packages(client, command, printer).await,
+        DataCommand::Packages { command: None, list } => packages::list(client, list, printer).await,
         DataCommand::Package { package, delete: true } => packages::delete(client, package, printer).await,
         DataCommand::Package { package, delete: false } => packages::show(client, package, printer).await,
         DataCommand::Manifest(arguments) => packages::manifest(client, arguments, printer).await,
@@ -142,6 +147,31 @@ pub(crate) async fn ask(
         DataCommand::Members => members::members(client, printer).await,
         DataCommand::Leave => members::leave(client, printer).await,
         DataCommand::Forget { node_id } => members::forget(client, node_id, printer).await,
+    }
+}
+
+async fn ask_environments(
+    client: &Client,
+    command: &EnvironmentsCommand,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    match command {
+        EnvironmentsCommand::List { pages, consistency } => {
+            environments::list(client, pages, *consistency, printer).await
+        }
+        EnvironmentsCommand::Get { name, consistency } => environments::show(client, name, *consistency, printer).await,
+        EnvironmentsCommand::History { name, pages, consistency } => {
+            environments::history(client, name, pages, *consistency, printer).await
+        }
+        EnvironmentsCommand::Delete { name } => environments::delete(client, name, printer).await,
+    }
+}
+
+async fn ask_packages(client: &Client, command: &PackagesCommand, printer: &mut Printer) -> Result<(), Failure> {
+    match command {
+        PackagesCommand::List(arguments) => packages::list(client, arguments, printer).await,
+        PackagesCommand::Get { package } => packages::show(client, package, printer).await,
+        PackagesCommand::Delete { package } => packages::delete(client, package, printer).await,
     }
 }
 

@@ -3,6 +3,7 @@
 mod follow;
 mod node_control;
 mod nodes;
+mod partition;
 mod repository;
 mod show;
 
@@ -10,7 +11,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use clap::Args;
+use clap::{Args, Subcommand};
 use futures_util::future::{join_all, select_all};
 use plimsoll_node::EngineKind;
 use plimsoll_node::config::LogFormat;
@@ -20,12 +21,14 @@ use tokio::runtime::Runtime;
 use tracing_subscriber::EnvFilter;
 
 use crate::failure::Failure;
-use crate::printer::Printer;
+use crate::options::Global;
+use crate::printer::{Format, Printer};
+use crate::runtime::block_on;
 use crate::serve::{Signals, failed, stop, telemetry};
 
 use node_control::{NodeControl, Orders};
 use repository::Repository;
-use show::{LEDGER_NODES_MIN, Stage};
+use show::{LEDGER_NODES_MIN, Stage, Tour};
 
 /// That a node is cut off is part of the show, and so is a conflict: neither is worth a warning.
 const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off,\
@@ -34,6 +37,11 @@ const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_cluster::projection::una
 /// What `dev` takes.
 #[derive(Debug, Args)]
 pub(crate) struct DevArguments {
+    #[command(subcommand)]
+    command: Option<DevCommand>,
+    /// Also show retries, validation, the failover of the ledger's leader, and packages. JSON output always has these steps.
+    #[arg(long, conflicts_with = "repository")]
+    full_tour: bool,
     /// Follow this git repository, for `plimsoll where`: one node, no tour, and reads need no token.
     ///
     /// It is a URL, or any folder of a clone. The clone is only read.
@@ -60,14 +68,45 @@ pub(crate) struct DevArguments {
     cors_origins: Option<String>,
 }
 
+#[derive(Debug, Subcommand)]
+enum DevCommand {
+    /// Cut a region of the running demo off from the others
+    ///
+    /// Its node still answers clients. One region is cut off at a time, so any other is reconnected.
+    #[command(after_help = "\
+Example:
+  $ plimsoll dev cut ap")]
+    Cut {
+        /// The region: eu, us or ap.
+        region: String,
+    },
+    /// Reconnect all regions of the running demo
+    #[command(
+        alias = "reconnect",
+        after_help = "\
+Example:
+  $ plimsoll dev heal"
+    )]
+    Heal,
+}
+
 impl DevArguments {
     fn node_count(&self) -> usize {
         if self.repository.is_some() { 1 } else { usize::from(self.nodes) }
     }
 }
 
+pub(crate) fn run(arguments: &DevArguments, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
+    match &arguments.command {
+        None => dev(arguments, printer),
+        Some(DevCommand::Cut { region }) => block_on(partition::cut(global, region, printer)),
+        Some(DevCommand::Heal) => block_on(partition::heal(global, printer)),
+    }
+}
+
 /// Starts the nodes, shows the main job, and stays up until it is told to stop.
-pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(), Failure> {
+fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let tour = if arguments.full_tour || printer.format() == Format::Json { Tour::Full } else { Tour::Short };
     check_listen(arguments.listen)?;
     let runtime = Runtime::new().context("cannot start the runtime")?;
     let telemetry = telemetry::begin(EnvFilter::new(LOG), LogFormat::Text, runtime.handle())?;
@@ -90,7 +129,7 @@ pub(crate) fn dev(arguments: &DevArguments, printer: &mut Printer) -> Result<(),
                 let show = async {
                     match arguments.repository {
                         Some(_) => follow::introduce(&sites[0], &data.name(), printer).await,
-                        None => Stage::new(sites, control, repository, printer).play(&data.name()).await,
+                        None => Stage::new(sites, control, repository, tour, printer).play(&data.name()).await,
                     }
                 };
                 watch(&mut running, orders, &mut signals, show_and_stay(show)).await

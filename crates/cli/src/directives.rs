@@ -1,4 +1,4 @@
-//! `plimsoll directive`.
+//! `plimsoll directives`.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -27,15 +27,15 @@ pub(crate) enum DirectiveCommand {
     /// --pr-url and no file, the text stays as it is, and a revision of it is saved for that pull request.
     #[command(after_help = "\
 Examples:
-  $ plimsoll directive put login login.md --title 'Log in with a passkey'
-  $ plimsoll directive put login --pr-url https://github.com/acme/web/pull/7
-  $ plimsoll directive put login login.md --if-match 2")]
+  $ plimsoll directives put login login.md --title 'Log in with a passkey'
+  $ plimsoll directives put login --pr-url https://github.com/acme/web/pull/7
+  $ plimsoll directives put login login.md --if-match 2")]
     Put(PutArguments),
     /// Show the text of a directive, or of one of its revisions
     #[command(after_help = "\
 Examples:
-  $ plimsoll directive get login > login.md
-  $ plimsoll directive get login --revision latest-merged")]
+  $ plimsoll directives get login > login.md
+  $ plimsoll directives get login --revision latest-merged")]
     Get {
         /// The directive.
         id: String,
@@ -49,7 +49,7 @@ Examples:
     /// List directives, the latest changes first
     #[command(after_help = "\
 Example:
-  $ plimsoll directive list --limit 10")]
+  $ plimsoll directives list --limit 10")]
     List {
         /// Which part of them.
         #[command(flatten)]
@@ -61,7 +61,7 @@ Example:
     /// List the revisions of a directive, newest first
     #[command(after_help = "\
 Example:
-  $ plimsoll directive revisions login")]
+  $ plimsoll directives revisions login")]
     Revisions {
         /// The directive.
         id: String,
@@ -73,9 +73,9 @@ Example:
     #[command(after_help = "\
 Examples:
   Show the changes since the last merged pull request:
-    $ plimsoll directive diff login latest-merged current
+    $ plimsoll directives diff login latest-merged current
   Compare two revisions:
-    $ plimsoll directive diff login 1 3")]
+    $ plimsoll directives diff login 1 3")]
     Diff {
         /// The directive.
         id: String,
@@ -92,7 +92,7 @@ Examples:
     /// Retire a directive and keep its revisions
     #[command(after_help = "\
 Example:
-  $ plimsoll directive retire login")]
+  $ plimsoll directives retire login")]
     Retire {
         /// The directive.
         id: String,
@@ -103,8 +103,8 @@ Example:
     /// Report the state of a pull request
     #[command(after_help = "\
 Examples:
-  $ plimsoll directive report https://github.com/acme/web/pull/7 closed
-  $ plimsoll directive report $MERGE_REQUEST_URL merged --merge-commit $CI_COMMIT_SHA")]
+  $ plimsoll directives report https://github.com/acme/web/pull/7 closed
+  $ plimsoll directives report $MERGE_REQUEST_URL merged --merge-commit $CI_COMMIT_SHA")]
     Report {
         /// The URL of the pull request.
         pr_url: String,
@@ -200,7 +200,7 @@ async fn put(client: &Client, arguments: &PutArguments, printer: &mut Printer) -
     };
     let written = written.map_err(|error| {
         let is_missing = is_not_there(&error);
-        let hint = format!("To create it, give its text, and no --if-match: plimsoll directive put {id} FILE");
+        let hint = format!("To create it, give its text, and no --if-match: plimsoll directives put {id} FILE");
         Failure::Request {
             tried: format!("write {id:?}"),
             error: Box::new(error),

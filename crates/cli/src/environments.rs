@@ -169,28 +169,54 @@ pub(crate) async fn list(
     print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
 }
 
+/// `plimsoll environment NAME`, with an option in place of a verb.
 pub(crate) async fn run(
     client: &Client,
     arguments: &EnvironmentArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let EnvironmentArguments { name, history, delete, pages, consistency } = arguments;
-    if *delete {
-        client
-            .delete_environment(name, None)
-            .await
-            .map_err(Failure::request(format!("delete the environment {name:?}")))?;
-        return printer.answer(&json!({"name": name, "deleted": true}), || format!("deleted {name}"));
+    let EnvironmentArguments { name, pages, consistency, .. } = arguments;
+    if arguments.delete {
+        delete(client, name, printer).await
+    } else if arguments.history {
+        history(client, name, pages, *consistency, printer).await
+    } else {
+        show(client, name, *consistency, printer).await
     }
-    let failed = || Failure::request(format!("read the environment {name:?}"));
-    if *history {
-        let fetch =
-            async |query: &_| client.environment_history(name, query, (*consistency).into()).await.map_err(failed());
-        let layout = Layout::Table(["deployed", "package", "id", "commit", "by"], history_row);
-        return print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await;
-    }
-    let environment = client.environment(name, (*consistency).into()).await.map_err(failed())?;
+}
+
+pub(crate) async fn show(
+    client: &Client,
+    name: &str,
+    consistency: ConsistencyArguments,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let environment = client.environment(name, consistency.into()).await;
+    let environment = environment.map_err(Failure::request(format!("read the environment {name:?}")))?;
     printer.answer(&environment, || details(&environment))
+}
+
+pub(crate) async fn history(
+    client: &Client,
+    name: &str,
+    pages: &PageArguments,
+    consistency: ConsistencyArguments,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
+    let fetch = async |query: &_| {
+        let page = client.environment_history(name, query, consistency.into()).await;
+        page.map_err(Failure::request(format!("read the environment {name:?}")))
+    };
+    let layout = Layout::Table(["deployed", "package", "id", "commit", "by"], history_row);
+    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+}
+
+pub(crate) async fn delete(client: &Client, name: &str, printer: &mut Printer) -> Result<(), Failure> {
+    client
+        .delete_environment(name, None)
+        .await
+        .map_err(Failure::request(format!("delete the environment {name:?}")))?;
+    printer.answer(&json!({"name": name, "deleted": true}), || format!("deleted {name}"))
 }
 
 fn details(Environment { name, current, retained_package_ids }: &Environment) -> Lines {

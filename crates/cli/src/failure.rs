@@ -289,21 +289,21 @@ fn hint_for_kind(error: &Error) -> Option<&'static str> {
             "Post the ref as pending first, with the same idempotency_key. A retirement hides the refs before it."
         }
         Some(Kind::PositionGone) => {
-            "Start again without the position. After `plimsoll watch` has begun, read the list with --position."
+            "Start again without the position. After `plimsoll artifacts watch` has begun, read the list with --position."
         }
         Some(Kind::UnderReplicated) if error.outcome() == Outcome::Applied => {
             "Without --ack, the command does not wait for other members."
         }
         Some(Kind::UnderReplicated) => "See which members the node can reach: plimsoll status",
-        Some(Kind::NoSuchMember) => "List the members: plimsoll members",
+        Some(Kind::NoSuchMember) => "List the members: plimsoll cluster members",
         Some(Kind::MemberConnected) => {
-            "Run plimsoll leave on that node, or stop it first. A stopped node counts as down after about 35 s."
+            "Run plimsoll cluster leave on that node, or stop it first. A stopped node counts as down after about 35 s."
         }
-        Some(Kind::VersionRequired) => "Read it with plimsoll directive get, then give its version with --if-match.",
+        Some(Kind::VersionRequired) => "Read it with plimsoll directives get, then give its version with --if-match.",
         Some(Kind::OtherVersion) => "Its version is not the one that you gave: read it again before you replace it.",
-        Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll ledger init",
+        Some(Kind::LedgerNotFormed) => "Form it once, on any node: plimsoll cluster ledger init",
         Some(Kind::UpgradeNeeded) => {
-            "Upgrade all members, and forget those that will not come back. List them: plimsoll members"
+            "Upgrade all members, and forget those that will not come back. List them: plimsoll cluster members"
         }
         Some(Kind::AheadOfClock) => {
             "Compare the clocks of the writer and the node. The same command succeeds once that time has come."

@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use clap::Parser as _;
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
@@ -18,7 +17,7 @@ use plimsoll_client::wire::problem::{Kind, Problem};
 use plimsoll_client::{Client, Connecting, Connection, RetryPolicy};
 use serde_json::{Value, json};
 
-use crate::arguments::{Arguments, Command};
+use crate::arguments::{self, Command};
 use crate::commands;
 use crate::exit::Exit;
 use crate::printer::Printer;
@@ -90,7 +89,7 @@ impl FakeNode {
 
     /// The same, and what fails is tried again.
     pub(crate) async fn run_with(nodes: &[Arc<Self>], line: &[&str], retry: RetryPolicy) -> Run {
-        let arguments = Arguments::try_parse_from([&["plimsoll"], line].concat()).unwrap();
+        let arguments = arguments::parse([&["plimsoll"], line].concat()).unwrap();
         let urls = (0..nodes.len()).map(|number| format!("http://{number}"));
         let nodes = nodes.to_vec();
         let (answers, remarks) = (Buffer::default(), Buffer::default());

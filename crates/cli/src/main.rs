@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     // feature `no_thp` keeps it from asking for them before `main`.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    let arguments = arguments::parse().unwrap_or_else(|error| refuse(&error));
+    let arguments = arguments::parse(std::env::args_os()).unwrap_or_else(|error| refuse(&error));
     let mut printer = Printer::standard(arguments.global.output);
     let result = commands::run(&arguments, &mut printer);
     match result.and_then(|()| printer.flush()) {

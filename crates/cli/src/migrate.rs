@@ -1,4 +1,4 @@
-//! `plimsoll migrate`: brings a data directory to the format this version writes, while no node uses it.
+//! `plimsoll cluster migrate`: brings a data directory to the format this version writes, while no node uses it.
 
 use std::path::PathBuf;
 

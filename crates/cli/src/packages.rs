@@ -1,4 +1,4 @@
-//! `plimsoll push`, `pull`, `packages`, `package` and `manifest`.
+//! `plimsoll packages push`, `pull`, `packages`, `package` and `manifest`.
 
 mod all_cores;
 mod content;

@@ -23,6 +23,8 @@ const SAMPLES: usize = 16;
 /// A node that leaves waits up to 30 s each for its files to be copied, for another node to have the rest, and for another one to lead the ledger.
 const LEAVING_TIME_MAX: Duration = Duration::from_secs(95);
 
+const PROBING_TIME_MAX: Duration = Duration::from_secs(3);
+
 impl Client {
     /// The ids of the nodes that answer at the URL that the client uses, over 17 connections. Several ids mean a load balancer. One
     /// that sends each client to a fixed node looks like that node. This needs no API token.
@@ -49,6 +51,19 @@ impl Client {
     /// `forbidden` without that scope, or the retries are exhausted.
     pub async fn cluster(&self) -> Result<ClusterStatus, Error> {
         decode(&self.call_here(Call::get("/cluster".to_owned())).await?, Repeat::Read)
+    }
+
+    /// The same, after the node has probed its members: one that has not answered for two seconds has `silent_ms`. So the call can take
+    /// that long. An earlier release does not probe.
+    ///
+    /// # Errors
+    /// As for [`Client::cluster`].
+    pub async fn cluster_probed(&self) -> Result<ClusterStatus, Error> {
+        let call = Call { takes: PROBING_TIME_MAX, ..Call::get("/cluster?probe=wait".to_owned()) };
+        match self.call_here(call).await.and_then(|answer| decode(&answer, Repeat::Read)) {
+            Err(error) if error.kind() == Some(Kind::BadRequest) => self.cluster().await,
+            status => status,
+        }
     }
 
     /// Takes the node that the client uses out of its cluster for good. The response comes when another member has all

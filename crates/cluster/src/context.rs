@@ -1,6 +1,7 @@
 //! The state that the tasks of a cluster share.
 
 pub(crate) mod clock_check;
+pub(crate) mod contact;
 pub(crate) mod handing_on;
 pub(crate) mod lifecycle;
 pub(crate) mod seeds;
@@ -20,6 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use self::clock_check::ClockCheck;
+use self::contact::Probes;
 use self::handing_on::HandingOn;
 use self::lifecycle::Lifecycle;
 use self::seeds::Seeds;
@@ -53,6 +55,7 @@ pub(crate) struct Context {
     /// Whether an operator has partitioned this node for a test. Stopping the node sets it too, to close all connections.
     pub(crate) cut: watch::Sender<bool>,
     pub(crate) failure_detector: mpsc::Sender<Input>,
+    pub(crate) probes: Probes,
     pub(crate) handing_on: HandingOn,
     pub(crate) projections: Projections,
     /// Set when the node starts its ledger.

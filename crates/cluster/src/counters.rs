@@ -19,6 +19,8 @@ pub struct Counters {
     /// Connections to peers that failed or could not be made.
     pub links_failed: Count,
     pub callers_refused: Count,
+    /// Probes of members, which are sent only while somebody looks.
+    pub probes_sent: Count,
     /// Requests of anti-entropy.
     pub repair_questions: Count,
     /// Facts that came in answer, and that no feed had brought.

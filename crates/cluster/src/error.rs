@@ -14,7 +14,7 @@ pub enum ClusterError {
     /// Without certificates anybody who reaches the port could read and write everything.
     #[error(
         "the peer port listens on {address}, which other machines can reach, and has no certificates: give --tls DIR \
-         (see `plimsoll tls`), or a loopback address"
+         (see `plimsoll cluster tls`), or a loopback address"
     )]
     Unprotected { address: SocketAddr },
     /// The node has no address to advertise.

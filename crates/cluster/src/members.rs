@@ -14,6 +14,7 @@ pub mod handing_on;
 pub mod leaving;
 pub(crate) mod ledger_links;
 pub(crate) mod link_pool;
+pub(crate) mod probing;
 pub(crate) mod reconnecting;
 mod reverse_links;
 pub(crate) mod roster;

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 
 use crate::clock::NodeClock;
 use crate::context::clock_check::ClockCheck;
+use crate::context::contact::Probes;
 use crate::context::handing_on::HandingOn;
 use crate::context::lifecycle::Lifecycle;
 use crate::context::seeds::Seeds;
@@ -25,7 +26,7 @@ use crate::members::failure_detector::input::Input;
 use crate::members::failure_detector::{self, INPUTS_MAX};
 use crate::members::roster::Roster;
 use crate::members::roster_sync::{ROSTER_NOTE, Snapshot};
-use crate::members::{clock_fence, reconnecting, roster_sync};
+use crate::members::{clock_fence, probing, reconnecting, roster_sync};
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
@@ -74,6 +75,7 @@ pub(crate) async fn start(
         counters: Counters::default(),
         cut: watch::Sender::default(),
         failure_detector,
+        probes: Probes::default(),
         handing_on: HandingOn::default(),
         projections,
         ledger: OnceLock::new(),
@@ -141,6 +143,7 @@ fn spawn_tasks(
     tasks.spawn(unacknowledged_feed::run(Arc::clone(context)));
     tasks.spawn(promises::run(Arc::clone(context)));
     tasks.spawn(joining::run(Arc::clone(context)));
+    tasks.spawn(probing::run(Arc::clone(context)));
     tasks
 }
 

@@ -12,12 +12,13 @@ use plimsoll_wire::peer::v1::Member;
 
 use crate::cluster::Cluster;
 use crate::context::Context;
-use crate::members::condition;
 use crate::members::roster::{Liveness, Peer};
+use crate::members::{condition, probing};
 use crate::mutex::lock;
 use crate::projection::acknowledging::{self, Ack};
 use crate::projection::joining;
 
+pub use crate::context::contact::{Contact, Contacts};
 pub use crate::counters::{Count, Counters};
 
 /// A region is missing after this many heartbeat intervals. News that comes through a relay can be three intervals old.
@@ -47,6 +48,8 @@ pub struct MemberStatus {
     /// Whether it has left or was forgotten.
     pub is_gone: bool,
     pub is_connected: bool,
+    /// For how long it has not answered, if that is two seconds or more. See [`Cluster::probe`].
+    pub silence: Option<Duration>,
     /// Whether it has said that it could not vote.
     pub is_out_of_ledger: bool,
     /// How many entries of its feed are not here yet; `None` where it has not said how many there are.
@@ -134,6 +137,16 @@ impl Cluster {
         })
     }
 
+    /// The time between two heartbeats of a feed.
+    pub fn heartbeat_interval(&self) -> Duration {
+        self.context.options.pulse
+    }
+
+    /// Whether this node is partitioned for a test.
+    pub fn is_cut(&self) -> bool {
+        *self.context.cut.borrow()
+    }
+
     /// Counts the members, including this node.
     pub fn size(&self) -> u32 {
         self.context.roster.size()
@@ -179,7 +192,7 @@ impl Cluster {
     pub fn seed_refusal(&self) -> Option<String> {
         let (seed, why) = self.context.seeds.refusal()?;
         let way_out = if self.size() == 1 && self.context.has_data() {
-            "; correct `seed`. To join that cluster with the data of this node, run `plimsoll export`, start with an \
+            "; correct `seed`. To join that cluster with the data of this node, run `plimsoll artifacts export`, start with an \
              empty data directory, and import the files"
         } else {
             ""
@@ -222,6 +235,7 @@ fn status(context: &Context, peer: &Peer) -> MemberStatus {
         liveness: if peer.link.is_some() && peer.liveness == Liveness::Down { Liveness::Alive } else { peer.liveness },
         is_gone: peer.entry.gone,
         is_connected: peer.link.is_some(),
+        silence: probing::silence(context, peer),
         is_out_of_ledger: peer.condition.is_out_of_ledger,
         lag_facts: peer.heartbeat.map(|heartbeat| heartbeat.sequence.saturating_sub(peer.watermark.sequence)),
         lag: context.age_of(peer),

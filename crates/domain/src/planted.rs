@@ -1,8 +1,8 @@
 //! Planted bugs: faults that are put into the product on purpose, to show that the simulation finds them.
 //!
 //! A simulation that finds nothing may be blind. So each guarantee of the product has bugs that break it, of the kind that passes a review
-//! and single-node tests. The simulation switches one on for a run, and then has to report a violation. `docs/internals/planted-bugs.md` lists the
-//! conditions that expose each.
+//! and single-node tests. The simulation switches one on for a run, and then has to report a violation. Each [`Bug`] says which invariant
+//! it breaks, and what a run needs to expose it. `sim/tests/it/planted.rs` has a scenario for each.
 //!
 //! None can be in a release. The switch, and the code behind it, are compiled in only with the feature `planted`, which is
 //! no default and which no crate but the simulation may turn on: a test reads the manifests. Without the feature [`has`] is
@@ -40,102 +40,151 @@ macro_rules! bugs {
 
 bugs! {
     /// Of two stamps of one transition the greater is kept: a late retry puts an old status back. Breaks *forward*.
+    /// Needs a post sent to two nodes, and another post of the artifact in between.
     GreaterStampKept = "greater-stamp-kept",
     /// A write is answered once it is committed, and synced after that. Breaks *keep*.
+    /// Needs a power cut during a slow sync, with at most one batch kept.
     AckBeforeSync = "ack-before-sync",
     /// A ref that is unknown here is refused with 409, without asking the other members. Breaks *honest*.
+    /// Needs a ref resolved at a node that the opening fact has not reached.
     ConflictWithoutAsking = "conflict-without-asking",
     /// A pending ref that arrives late takes the place of the resolved one. Breaks *forward* and *converge*.
+    /// Needs a third node that receives the resolution before the opening.
     PendingOverResolved = "pending-over-resolved",
     /// The digest in a token leaves the refs out: states that differ in them have one token. Breaks *honest*.
+    /// Needs an older fact with refs that arrives late, and a reader that compares.
     DigestLeftOut = "digest-left-out",
     /// The clock's high-water mark is not stored: a clock set back takes stamps back at the next start. Breaks *forward*.
+    /// Needs a clock set back in a crash; the standard scenario misses it, because a node compares its clock with
+    /// others before it takes writes.
     HighWaterNotPersisted = "high-water-not-persisted",
     /// A stamp is observed however far ahead it is: one wrong clock drags all others along. Breaks *fenced*.
+    /// Needs a node that starts over `max_drift_ms` ahead, and is not fenced.
     DriftBoundOff = "drift-bound-off",
     /// A retired artifact is purged at once, and not after the retention. Breaks *gone* and *once*.
+    /// Needs retirements, a minute with all members equal, then an old post; set `retention_s` to the length of the
+    /// run.
     TombstoneCollectedEarly = "tombstone-collected-early",
     /// Of sixteen ranges anti-entropy compares fifteen. Breaks *converge*.
+    /// Needs a restored backup of over 64 facts, of a node that stamped dozens since.
     BucketSkipped = "bucket-skipped",
     /// The heads of artifacts are committed apart from their facts: a crash may come in between. Breaks *converge*, *keep* or *live*.
+    /// Needs a power cut during a slow sync, with one batch or three kept.
     BatchHalfApplied = "batch-half-applied",
     /// A new relay does not get the earlier facts, as if its predecessor had passed them all on. Breaks *honest*: answers are older than
     /// they say; and *keep* where members' disks are waited for.
+    /// Needs posts while regions are cut off or a relay is down, and reads before anti-entropy has repaired the loss.
     RelayLoses = "relay-loses",
     /// A transition is said to be visible once it is committed, before the state is that has it, and before it is synced.
     /// Breaks *honest*.
+    /// Needs slow disks, and frequent reads with `contains`.
     ContainsTooEarly = "contains-too-early",
     /// The watermark of a feed goes past facts that were not taken over. Breaks *honest*: answers are older than they say; and
     /// *keep* where members' disks are waited for.
+    /// Needs a clock too far ahead or a low disk, and reads before anti-entropy has repaired the loss.
     WatermarkBeforeFacts = "watermark-before-facts",
     /// A tombstone does not hide older transitions that arrive after it. Breaks *gone* and *converge*.
+    /// Needs an artifact retired at a node that a post has not reached.
     RetiredComesBack = "retired-comes-back",
     /// A node whose clock is off does not fence itself. Breaks *fenced*.
+    /// Needs one node of three that starts with a wrong clock, and posts there.
     FenceOff = "fence-off",
     /// The feed of changes tells a tenant of the artifacts of all others. Breaks *private*.
+    /// Needs two tenants: one posts, the other listens.
     TenantLeftOut = "tenant-left-out",
     /// Staleness ignores a departed member, although its facts may only be on other nodes. Breaks *honest*.
+    /// Needs a node that leaves while another is cut off or stalled.
     DepartedUncounted = "departed-uncounted",
     /// A voter grants its vote before syncing it, and can vote again after a crash. Breaks *linear*.
+    /// Needs power cuts during elections.
     VoteUnsynced = "vote-unsynced",
     /// A follower acknowledges log entries before syncing them. Breaks *linear*.
+    /// Needs a power cut, and a write just before.
     LogUnsynced = "log-unsynced",
     /// The leader announces a commit index that its own disk has not synced. Breaks *linear*.
+    /// Needs a power cut of the leader, and another leader without the follower that has the entry.
     DecidedUnsynced = "decided-unsynced",
     /// The leader serves a read index without confirming its leadership. Breaks *linear*.
+    /// Needs a leader that is cut off, and reads there.
     ReadUnconfirmed = "read-unconfirmed",
     /// The leader refuses a command without confirming its leadership. Breaks *linear*.
+    /// Needs a new leader that has not applied all entries yet.
     RefusalUnconfirmed = "refusal-unconfirmed",
     /// A new leader of the ledger does not know the keys of commands that another one decided. Breaks *linear*.
+    /// Needs a lost answer, and a repeat elsewhere.
     KeyForgotten = "key-forgotten",
     /// A node that was away for long fetches all events of the ledger but the last one. Breaks *linear* and *live*.
+    /// Needs a node behind the kept log.
     SnapshotCutShort = "snapshot-cut-short",
     /// A directive is frozen each time that a pull request is named. Breaks *linear*.
+    /// Needs a directive with a pull request that is written again.
     ClaimedTwice = "claimed-twice",
     /// A ledger is formed though some members cannot be asked. Breaks *linear* and *live*.
+    /// Needs two members, and a cut while the ledger is formed.
     SecondLedger = "second-ledger",
     /// The bytes of a file are said to be on the disk before they are synced. Breaks *whole*.
+    /// Needs power cuts of all nodes that have them.
     BlobUnsynced = "blob-unsynced",
     /// A file can name bytes that were dropped after a node had said to have them, and they go all the same. Breaks *whole*.
+    /// Needs packages that expire while others send equal files.
     DropOvertakes = "drop-overtakes",
     /// Bytes of a file, or the end of an upload, are acknowledged though no other node has them. Breaks *whole*.
+    /// Needs a disk that is lost soon after.
     HeldOnce = "held-once",
     /// A request that is given up keeps its slot. Breaks *green*.
+    /// Needs four attempts without a result.
     SlotLeaked = "slot-leaked",
     /// The late result of an attempt is taken for the request's newest attempt. Breaks *green*.
+    /// Needs a worker that reports after another has taken over.
     LateResultTaken = "late-result-taken",
     /// A cancelled build makes its commit green. Breaks *green*.
+    /// Needs a cancelled build.
     CancelledIsGreen = "cancelled-is-green",
     /// A later green verdict for an older commit moves the last green commit back. Breaks *green*.
+    /// Needs several slots, and a slow build.
     GreenMovesBack = "green-moves-back",
     /// Each poll makes a new request for a red head. Breaks *green*.
+    /// Needs a head that stays after its red verdict.
     RedRebuilt = "red-rebuilt",
     /// A build is started again if the answer of the CI system was lost. Breaks *green*.
+    /// Needs a CI system that loses answers.
     BuildStartedTwice = "build-started-twice",
     /// A report that a node without a quorum has accepted is only in its memory. Breaks *reported*.
+    /// Needs a node that crashes while it is cut off.
     BacklogInMemory = "backlog-in-memory",
     /// Such a report counts from when it reaches the ledger. Breaks *reported*.
+    /// Needs deployments on both sides of a partition.
     BacklogLosesTime = "backlog-loses-time",
     /// A project that the results of a red build leave out counts as green. Breaks *green*.
+    /// Needs a red commit whose file lacks a project, and a green base.
     LeftOutIsGreen = "left-out-is-green",
     /// `occurred_at` is ignored: the transition that arrives last gives the status. Breaks *ordered*.
+    /// Needs a commit that is posted after a later one.
     ArrivalWins = "arrival-wins",
     /// A callback under the id of its transition makes that the latest one, and so brings its status back. Breaks *ordered*.
+    /// Needs such a callback without a time, after a later commit and after the last replay.
     CallbackSetsStatus = "callback-sets-status",
     /// A node closes the time of its own latest fact, without the promises of the other members: a reader that changes nodes misses what was
     /// on its way. Breaks *followed*.
+    /// Needs a reader that leaves a node while an older post is on its way there.
     ClosedTooEarly = "closed-too-early",
     /// A step of the wall clock reaches the stamps at once. Breaks *timely*.
+    /// Needs a step, and posts of one artifact at two nodes.
     StepUnchecked = "step-unchecked",
     /// Nothing goes around a link that is down: neither facts nor requests of the ledger. Breaks *available*.
+    /// Needs one link that is down for over 25 s.
     NoDetour = "no-detour",
     /// A voter that waits for its disk counts as lost. Breaks *available*.
+    /// Needs one voter down, and syncs that outlast two election timeouts.
     SlowVoterLost = "slow-voter-lost",
     /// A retry's refusal is passed on, although the first attempt is still on its way. Breaks *refused*.
+    /// Needs a forwarded creation that arrives after a deletion.
     RefusalOvertaken = "refusal-overtaken",
     /// No member notices a voter that was started on an old copy of its disk. Breaks *live*.
+    /// Needs a follower on such a copy, and the same leader as before.
     RollbackUnnoticed = "rollback-unnoticed",
     /// A member that is down may become the only voter. Breaks *ready*.
+    /// Needs a voter that leaves while another is down.
     DeadVoterChosen = "dead-voter-chosen",
 }
 

@@ -1,7 +1,8 @@
 //! The console at `/console`: pages for people, rendered by the node.
 //!
 //! A page is made only from answers of the HTTP API, which the console calls within the process. So it shows nothing that the visitor's
-//! token could not read, and nothing that other programs cannot get. It never writes.
+//! token could not read, and nothing that other programs cannot get. It never writes, except for the trial of
+//! a partition, which only `plimsoll dev` offers.
 //!
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`; `live` sends that page again when it has changed.
@@ -22,6 +23,7 @@ mod parts;
 mod regions;
 mod session;
 mod state;
+mod trial_form;
 mod view;
 mod visit;
 mod words;
@@ -62,6 +64,7 @@ pub(super) fn router(app: &App, repositories: Repositories, api: impl FnOnce(&Ap
         .route("/console/", get(async || Redirect::permanent(links::HOME)))
         .route(links::SIGN_IN, post(session::sign_in))
         .route(links::SIGN_OUT, post(session::sign_out))
+        .route(links::TRIAL, post(trial_form::post))
         .route(links::DOWNLOAD, get(downloads::download))
         .route(links::LOG, get(downloads::log))
         .layer(map_response(protect))

@@ -46,5 +46,6 @@ pub(crate) mod tagged_reads;
 mod tally;
 #[cfg(test)]
 mod tests;
+pub mod trial;
 pub(crate) mod turns;
 pub(crate) mod unread_body;

@@ -10,6 +10,7 @@
 //! - [`repositories`]: follows the history of git repositories.
 //! - [`restore`]: fills a data directory from a backup.
 //! - [`tls`]: mutual TLS between nodes.
+//! - [`trial`]: lets visitors of the console try a partition.
 //! - [`validation`]: validates the heads of branches.
 //!
 //! There is no global state, so any number of nodes run in one process. The node does not know how the process logs,
@@ -54,7 +55,7 @@ pub use cluster::members_file;
 pub use deprecated::{afresh, environment};
 pub use forges::github;
 pub use http::rate_limits::Rate;
-pub use http::{access, https};
+pub use http::{access, https, trial};
 pub use plimsoll_cluster::net::tls;
 pub use plimsoll_store::directory::EngineKind;
 pub use plimsoll_store::format::{Migration, Run};

@@ -18,6 +18,7 @@ use crate::cluster::own_program::OwnProgram;
 use crate::http::access::BearerToken;
 use crate::http::app::App;
 use crate::http::https::Https;
+use crate::http::trial::Trial;
 use crate::tasks::connections::ServerTask;
 use crate::tasks::error::StopError;
 use crate::tasks::supervisor::Supervisor;
@@ -83,6 +84,11 @@ impl RunningNode {
     /// A web page can point its own name at this machine. That would let it read a node that needs no token, or has a public one.
     pub fn refuse_foreign_hosts(&self) {
         self.app.requests.is_loopback_only.store(true, Ordering::Relaxed);
+    }
+
+    /// Lets every visitor of the console try a partition. That is only for a demo on one machine.
+    pub fn offer_trial(&self, trial: Arc<dyn Trial>) {
+        let _offered_before = self.app.requests.trial.set(trial);
     }
 
     /// The node.

@@ -102,7 +102,7 @@ pub enum WriteError {
     #[error("the timestamp is {0}")]
     FromTheFuture(#[from] DriftExceeded),
     /// There is nothing to retire.
-    #[error("the artifact is not projected here")]
+    #[error("this node has no artifact with that id")]
     NotProjected,
     /// The tenant is at its quota. Nothing was stored.
     #[error("the tenant is at its quota of {limit} {unit}")]

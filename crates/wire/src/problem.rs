@@ -211,7 +211,7 @@ kinds! {
     NotReady = "not-ready", 503, "The node is not ready";
     /// The node runs with `--only projections`, or a task of the product has failed and is about to restart. Nothing was changed: ask another node.
     ProductUnavailable = "product-unavailable", 503, "This part of the node does not run";
-    /// Directives, packages, validation and environments need a ledger: run `plimsoll ledger init` once.
+    /// Directives, packages, validation and environments need a ledger: run `plimsoll cluster ledger init` once.
     LedgerNotFormed = "ledger-not-formed", 503, "The cluster has no ledger yet";
     /// A member did not agree to form or recover the ledger, or did not respond; `detail` names it.
     MemberDisagrees = "member-disagrees", 503, "A member has not agreed";
@@ -223,7 +223,7 @@ kinds! {
     UploadJoining = "upload-joining", 503, "The parts of the upload are being joined";
     /// The node cannot read the repository of a queue or of a deployed tag, or is still fetching it; `detail` has the reason.
     SourceUnavailable = "source-unavailable", 503, "Source control cannot be reached";
-    /// A node of an earlier release is read-only until `plimsoll migrate` has run.
+    /// The node is read-only until its data directory is migrated: see the page on upgrades.
     MigrationPending = "migration-pending", 503, "The data directory needs a migration";
     /// The clock differs too much from those of other members, so the node accepts no writes.
     ClockFenced = "clock-fenced", 503, "The clock of the node is wrong";

@@ -1,4 +1,4 @@
-//! Each planted bug is found within a stated number of seeds, in a scenario that has its conditions (`docs/internals/planted-bugs.md`).
+//! Each planted bug is found within a stated number of seeds, in a scenario that has its conditions (see [`Bug`]).
 
 #![expect(
     clippy::print_stdout,

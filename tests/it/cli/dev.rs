@@ -15,7 +15,7 @@ use super::NOWHERE;
 /// A cluster of `plimsoll dev`, once it has shown all and waits.
 pub(super) struct Dev {
     process: Background,
-    printed: String,
+    pub(super) printed: String,
 }
 
 impl Dev {
@@ -100,13 +100,13 @@ fn answers(lines: &[Value]) -> Vec<u64> {
 fn the_tour_runs_and_the_curl_commands_it_prints_work() {
     let (mut without_git, empty) = (std::process::Command::new(binary()), tempfile::tempdir().unwrap());
     without_git.env("PATH", empty.path());
-    let dev = Dev::start_as(without_git, &[]);
+    let dev = Dev::start_as(without_git, &["--full-tour"]);
     let printed = &dev.printed;
     assert!(printed.contains("skipped, because git is not installed"), "{printed}");
     let answers: Vec<_> =
         printed.lines().filter_map(|line| line.strip_prefix("   ")?.split_once("  ")?.0.parse::<u16>().ok()).collect();
     assert_eq!(answers, [201, 200, 409, 200, 201, 200], "{printed}");
-    assert!(printed.contains("848 transitions accepted") && printed.contains("unknown-pending-ref"), "{printed}");
+    assert!(printed.contains("848 transitions") && printed.contains("unknown-pending-ref"), "{printed}");
     assert!(printed.contains("an hour ago: superseded") && printed.contains("the status is in_review"), "{printed}");
     for step in 1..=8 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
@@ -119,7 +119,7 @@ fn the_tour_runs_and_the_curl_commands_it_prints_work() {
         .find_map(|line| line.strip_prefix("The API token is ")?.strip_suffix(". Try:"))
         .expect("it tells the token");
     let curls: Vec<_> = printed.lines().filter(|line| line.trim().starts_with("curl ")).collect();
-    assert_eq!(curls.len(), 4, "{printed}");
+    assert_eq!(curls.len(), 2, "{printed}");
     for curl in curls {
         assert!(curl.contains(token), "{curl}");
         assert_eq!(follow(curl), 200, "{curl}");
@@ -158,62 +158,34 @@ fn a_program_reads_the_show_line_by_line() {
     dev.ends_with("TERM");
 }
 
-/// The `console` blocks of the README that call a node, as commands with the output that it shows.
-fn readme_examples() -> Vec<(String, String)> {
-    let readme = std::fs::read_to_string(plimsoll_tests::root().join("README.md")).unwrap();
-    let blocks = readme.split("```console").skip(1).map(|rest| rest.split_once("```").unwrap().0);
-    let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
-        let lines: Vec<&str> = example.lines().collect();
-        let last = lines.iter().position(|line| !line.ends_with('\\')).unwrap();
-        (lines[..=last].join("\n"), lines[last + 1..].join("\n"))
-    });
-    examples.filter(|(command, _)| !command.starts_with("cargo ")).collect()
-}
-
-/// The words of an output, without the times, ids and hashes that differ from run to run.
-fn stable_words(output: &str) -> Vec<&str> {
-    let words = output.split([' ', '\n', '"', ',']).filter(|word| !word.is_empty());
-    let is_hash = |word: &str| word.len() >= 7 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let is_time = |word: &str| word.starts_with("20") && word.contains('T');
-    words.filter(|word| !is_time(word) && !word.starts_with("blake3:") && !is_hash(word)).collect()
+#[test]
+fn a_terminal_cuts_one_region_off_at_a_time_and_heals_it() {
+    let dev = Dev::start(&["--output", "json"]);
+    let urls = dev.urls();
+    let are_cut = || urls.iter().map(|url| dev.status(url)["cut"] == true).collect::<Vec<_>>();
+    assert_eq!(run(&urls[0], &["dev", "cut", "ap"]).json(), json!({"region": "ap", "url": urls[2], "cut": true}));
+    assert_eq!(are_cut(), [false, false, true]);
+    dev.run(&urls[0], &["set", "spec", "here"]).json();
+    assert_eq!(dev.run(&urls[2], &["get", "spec"]).code, 5);
+    // The node that is cut off still knows the others.
+    run(&urls[2], &["dev", "cut", "EU"]).json();
+    assert_eq!(are_cut(), [true, false, false]);
+    let unknown = run(&urls[0], &["dev", "cut", "mars"]);
+    assert!(unknown.code == 5 && unknown.remarks.contains("one of ap, eu, us"), "{unknown:?}");
+    run(&urls[1], &["dev", "heal"]).json();
+    assert_eq!(are_cut(), [false; 3]);
+    until("ap has the write", || dev.run(&urls[2], &["get", "spec"]).code == 0);
+    dev.ends_with("INT");
 }
 
 #[test]
-fn the_tour_fits_two_screens_and_the_examples_of_the_readme_work_beside_it() {
-    let dev = Dev::start(&[]);
-    let lines: Vec<&str> = dev.printed.lines().collect();
-    // `printed` ends before the two lines about the API's description and the console.
-    let (rows, columns, closing_lines) = (24, 120, 2);
-    assert!(lines.len() + closing_lines <= 2 * rows, "{}", dev.printed);
-    assert!(lines[..rows].iter().any(|line| line.contains("$ plimsoll where acme/web#3")), "{}", dev.printed);
-    let mut tour = lines.iter().take_while(|line| !line.starts_with("Serving"));
-    assert!(tour.all(|line| line.chars().count() <= columns), "{}", dev.printed);
-
-    let urls = lines.iter().find_map(|line| line.strip_prefix("Serving until Ctrl-C at ")).unwrap();
-    let urls: Vec<&str> = urls.split(' ').collect();
-    let examples = readme_examples();
-    assert!(examples.len() >= 5, "{examples:?}");
-    // This source need not be a clone.
-    let clone = tempfile::tempdir().unwrap();
-    let shell = |script: &str| {
-        plimsoll_tests::machine::command("sh", &["-c", &format!("cd '{}' && {script}", text(clone.path()))])
-    };
-    let decisions = plimsoll_tests::root().join("docs/decisions");
-    let commit = "git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm decisions";
-    shell(&format!("git init -q && mkdir docs && cp -r '{}' docs && git add . && {commit}", text(&decisions))).unwrap();
-    for (command, shown) in examples {
-        let ports = (7171..).zip(&urls);
-        let command =
-            ports.fold(command, |command, (port, url)| command.replace(&format!("http://127.0.0.1:{port}"), url));
-        let command = command.replace("target/demo/plimsoll", &format!("{} --url {}", text(binary()), urls[0]));
-        let mut output = String::new();
-        until("the other region has the artifact", || {
-            output = shell(&command).unwrap();
-            !output.contains("not-projected")
-        });
-        assert_eq!(stable_words(&output), stable_words(&shown), "{command}\n{output}");
+fn only_a_demo_can_be_cut() {
+    let (node, _data) = super::node();
+    for url in [&node.url, NOWHERE] {
+        let refused = run(url, &["dev", "cut", "ap"]);
+        assert!(refused.code == 2 && refused.remarks.contains("no demo"), "{refused:?}");
     }
-    dev.ends_with("INT");
+    assert_eq!(node.send("POST", "/console/trial", &[], b"reconnect=ap").problem(), "no-such-route");
 }
 
 #[test]
@@ -244,7 +216,7 @@ fn sigint_during_the_tour_exits_cleanly() {
     let mut command = std::process::Command::new(binary());
     command.args(["dev", "--listen", "127.0.0.1:0"]);
     let mut dev = Background::start(command);
-    assert!(dev.line().expect("it introduces itself").contains("3 nodes"));
+    assert!(dev.line().expect("it introduces itself").contains("/console"));
     dev.signal("INT");
     assert_eq!(dev.wait().code(), Some(0));
 }

@@ -1,4 +1,4 @@
-//! `plimsoll import`, across refusals and interruptions.
+//! `plimsoll artifacts import`, across refusals and interruptions.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! `plimsoll mirror`.
+//! `plimsoll artifacts mirror`.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

@@ -1,4 +1,4 @@
-//! `plimsoll undelete`, and what other commands say of a retired artifact.
+//! `plimsoll artifacts undelete`, and what other commands say of a retired artifact.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -250,7 +250,7 @@ fn explain_get_and_history_say_who_retired_an_artifact() {
     assert_eq!(run(&node.url, &["--token", "secret-of-ops", "delete", "my spec"]).code, 0);
     let retired = format!("at {:.19}Z by ops", retired_at(&node, "my spec"));
     let explained = in_words(&node, &["explain", "my spec"], "").answers;
-    for part in [&retired, "was approved, with 1 ref", "by ci", "plimsoll undelete 'my spec'"] {
+    for part in [&retired, "was approved, with 1 ref", "by ci", "plimsoll artifacts undelete 'my spec'"] {
         assert!(explained.contains(part), "no {part}: {explained}");
     }
     for command in ["get", "history"] {

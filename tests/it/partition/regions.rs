@@ -120,7 +120,7 @@ fn a_node_with_a_new_disk_passes_its_startup_probe_only_once_the_lost_voter_is_f
     fs::remove_dir_all(cluster.data(3)).unwrap();
     cluster.start_with_arguments(3, &["--bootstrap", "false"]);
     until("the probe says what to do", || {
-        get(&cluster, 3, "/startupz").text.contains(&format!("plimsoll forget {lost}"))
+        get(&cluster, 3, "/startupz").text.contains(&format!("plimsoll cluster forget {lost}"))
     });
     let forget = || ask(&cluster, 1, ("DELETE", &format!("/cluster/members/{lost}")), &[], &Value::Null);
     until("the lost member is forgotten", || forget().status == 204);

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
+use super::nouns::{EnvironmentsCommand, PackagesCommand, RepositoriesCommand};
 use crate::cluster::ledger::{EventsArguments, LedgerCommand};
 use crate::comparison::CompareArguments;
 use crate::directives::DirectiveCommand;
@@ -54,13 +55,10 @@ Examples:
   $ plimsoll compare --local v3.6.0..HEAD
   $ plimsoll compare production 4f1c2e9 --fail-if-missing --allow '#28660'")]
     Compare(CompareArguments),
-    /// List the repositories that a node follows, and whether it can read them
-    ///
-    /// The state is reading until the first fetch has ended, then ready or failing. Each node fetches by itself.
-    #[command(after_help = "\
-Example:
-  $ plimsoll repositories")]
+    /// List the git repositories that a node follows
     Repositories {
+        #[command(subcommand)]
+        command: Option<RepositoriesCommand>,
         #[command(flatten)]
         pages: PageArguments,
     },
@@ -76,11 +74,12 @@ Examples:
   $ plimsoll deployed acme/web@4f1c2e9 --to staging
   $ plimsoll deployed acme/web@v1.4.2 --to lts")]
     Deployed(DeployedArguments),
-    /// List the environments, with what runs in each
-    #[command(after_help = "\
-Example:
-  $ plimsoll environments")]
+    /// Show what runs where, and what ran there before
+    ///
+    /// Without a command, it lists the environments.
     Environments {
+        #[command(subcommand)]
+        command: Option<EnvironmentsCommand>,
         #[command(flatten)]
         pages: PageArguments,
         #[command(flatten)]
@@ -89,9 +88,9 @@ Example:
     /// Show an environment or its history, or delete it
     #[command(after_help = "\
 Examples:
-  $ plimsoll environment eu-production
-  $ plimsoll environment eu-production --history --limit 3
-  $ plimsoll environment preview-7 --delete")]
+  $ plimsoll environments get eu-production
+  $ plimsoll environments history eu-production --limit 3
+  $ plimsoll environments delete preview-7")]
     Environment(EnvironmentArguments),
     /// Post the statuses of documents in git, such as ADRs, RFCs or specs
     ///
@@ -124,7 +123,7 @@ Examples:
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
-           \"status\": \"in_review\", \"produced_refs\": []}' | plimsoll post -
+           \"status\": \"in_review\", \"produced_refs\": []}' | plimsoll artifacts post -
   accepted 2026-04-22T18:04:11.000000001+00:00/00c0ffee00c0ffee/9f86d081884c7d65")]
     Post(PostArguments),
     /// Post a file of transitions
@@ -139,7 +138,7 @@ Example:
     /// same command continues at that line. Without it, you can start again: accepted lines are not applied twice.
     #[command(after_help = "\
 Example:
-  $ plimsoll import history.ndjson --resume history.state --refused refused.ndjson
+  $ plimsoll artifacts import history.ndjson --resume history.state --refused refused.ndjson
   imported 120000 lines in 14.2 s (8450 a second): 119998 accepted, 0 repeated, 2 refused")]
     Import(ImportArguments),
     /// Show the status of an artifact, with its pull requests and issues
@@ -158,9 +157,9 @@ Examples:
     #[command(after_help = "\
 Examples:
   Wait up to a minute for a change of the artifact:
-    $ plimsoll cursor spec-login-flow --if-none-match \"$VERSION\" --wait 60
+    $ plimsoll artifacts cursor spec-login-flow --if-none-match \"$VERSION\" --wait 60
   Wait until a transition that was posted at another node is visible here:
-    $ plimsoll cursor spec-login-flow --contains T-1 --wait 30")]
+    $ plimsoll artifacts cursor spec-login-flow --contains T-1 --wait 30")]
     Cursor(CursorArguments),
     /// Show the transitions of an artifact, the one that happened last first
     ///
@@ -176,7 +175,7 @@ Examples:
     /// have another version of the artifact at this moment. For a retired artifact, it shows who retired it and when, and its last status.
     #[command(after_help = "\
 Example:
-  $ plimsoll explain spec-login-flow")]
+  $ plimsoll artifacts explain spec-login-flow")]
     Explain {
         /// The artifact.
         #[arg(value_name = "ARTIFACT_ID")]
@@ -195,12 +194,11 @@ Examples:
     /// Follow changes as they happen
     ///
     /// Each change is one line: its position, the artifact, and its version and status, or "retired". After a lost connection the command
-    /// goes on at any member and misses nothing; a change may then come twice. In a cluster with a member of an earlier release, a line
-    /// reports a switch to another node: changes in between are missing, so read the list again.
+    /// goes on at any member and misses nothing; a change may then come twice.
     #[command(after_help = "\
 Examples:
-  $ plimsoll watch --prefix docs/decisions/
-  $ plimsoll --output json watch | jq -r .artifact_id")]
+  $ plimsoll artifacts watch --prefix docs/decisions/
+  $ plimsoll --output json artifacts watch | jq -r .artifact_id")]
     Watch {
         /// Only artifacts whose id begins with this text, byte for byte, such as `docs/decisions/`.
         #[arg(long, value_name = "TEXT")]
@@ -216,19 +214,19 @@ Examples:
     /// that copy rows see the change.
     #[command(after_help = "\
 Examples:
-  $ plimsoll mirror --sqlite projections.db
-  $ plimsoll mirror --sqlite projections.db --once && smugglr push
-  $ plimsoll mirror --migration > migrations/0001_plimsoll.sql")]
+  $ plimsoll artifacts mirror --sqlite projections.db
+  $ plimsoll artifacts mirror --sqlite projections.db --once && smugglr push
+  $ plimsoll artifacts mirror --migration > migrations/0001_plimsoll.sql")]
     Mirror(MirrorArguments),
     /// Retire artifacts
     ///
-    /// `plimsoll undelete` takes this back, until the transitions are purged. A later transition also brings the artifact back, without its
+    /// `plimsoll artifacts undelete` takes this back, until the transitions are purged. A later transition also brings the artifact back, without its
     /// refs. If the response is lost, the command does not try again, because that could retire a newer status: look at the artifact first.
     #[command(after_help = "\
 Examples:
-  $ plimsoll delete spec-login-flow
-  $ plimsoll delete spec-login-flow --if-match \"$VERSION\"
-  $ plimsoll delete spec-login-flow --ack regions=2")]
+  $ plimsoll artifacts delete spec-login-flow
+  $ plimsoll artifacts delete spec-login-flow --if-match \"$VERSION\"
+  $ plimsoll artifacts delete spec-login-flow --ack regions=2")]
     Delete {
         /// The artifacts. The command stops at the first that it cannot retire.
         #[arg(value_name = "ARTIFACT_ID", required = true)]
@@ -248,14 +246,14 @@ Examples:
     /// An artifact with over 128 refs can need several transitions. After an interruption, the same command continues.
     #[command(after_help = "\
 Examples:
-  $ plimsoll undelete spec-login-flow
-  $ plimsoll undelete --since 2026-12-24T18:00:00Z --author ci --dry-run")]
+  $ plimsoll artifacts undelete spec-login-flow
+  $ plimsoll artifacts undelete --since 2026-12-24T18:00:00Z --author ci --dry-run")]
     Undelete(UndeleteArguments),
     /// Write and read directives: texts that say what work is for
     ///
     /// When a pull request is opened for a directive, its text of that moment is saved as a revision.
-    #[command(subcommand)]
-    Directive(DirectiveCommand),
+    #[command(subcommand, alias = "directive")]
+    Directives(DirectiveCommand),
     /// Validate a branch after each merge, and find its last green commit
     ///
     /// A queue is a branch that is validated, as set in the configuration file of the nodes. A request is the validation of one commit, and
@@ -273,7 +271,7 @@ Examples:
     /// standard error, or to `warnings` of the JSON output.
     #[command(after_help = "\
 Example:
-  $ plimsoll push dist --name site --producer ci --subject acme/web@4f1c2e9 --exclude .env
+  $ plimsoll packages push dist --name site --producer ci --subject acme/web@4f1c2e9 --exclude .env
   7c1e9a530d2f6f6f blake3:013c…")]
     Push(PushArguments),
     /// Pull a package into a folder
@@ -283,8 +281,8 @@ Example:
     /// downloads are in hidden files, `.plimsoll-…`. Symbolic links that would lead out of the folder are rejected.
     #[command(after_help = "\
 Examples:
-  $ plimsoll pull 7c1e9a530d2f6f6f site
-  $ plimsoll pull blake3:013c… site")]
+  $ plimsoll packages pull 7c1e9a530d2f6f6f site
+  $ plimsoll packages pull blake3:013c… site")]
     Pull {
         /// The id of the package, or the digest of its manifest.
         #[arg(value_name = "ID|DIGEST")]
@@ -293,17 +291,20 @@ Examples:
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
-    /// List packages, newest first
-    #[command(after_help = "\
-Examples:
-  $ plimsoll packages --name site --status finalized --limit 10
-  $ plimsoll packages --subject acme/web@4f1c2e9")]
-    Packages(PackagesArguments),
+    /// Push, pull and list the outputs of builds
+    ///
+    /// Without a command, it lists the packages.
+    Packages {
+        #[command(subcommand)]
+        command: Option<PackagesCommand>,
+        #[command(flatten)]
+        list: PackagesArguments,
+    },
     /// Show or delete a package
     #[command(after_help = "\
 Examples:
-  $ plimsoll package 7c1e9a530d2f6f6f
-  $ plimsoll package 7c1e9a530d2f6f6f --delete")]
+  $ plimsoll packages get 7c1e9a530d2f6f6f
+  $ plimsoll packages delete 7c1e9a530d2f6f6f")]
     Package {
         /// The id of the package, or the digest of its manifest.
         #[arg(value_name = "ID|DIGEST")]
@@ -316,8 +317,8 @@ Examples:
     /// Show the files of a package, or compare a folder with them
     #[command(after_help = "\
 Examples:
-  $ plimsoll manifest 7c1e9a530d2f6f6f | jq -r '.files[].relative_path'
-  $ plimsoll manifest blake3:013c… --verify site")]
+  $ plimsoll packages manifest 7c1e9a530d2f6f6f | jq -r '.files[].relative_path'
+  $ plimsoll packages manifest blake3:013c… --verify site")]
     Manifest(ManifestArguments),
     /// Show the events of the ledger
     ///
@@ -325,8 +326,8 @@ Examples:
     /// gaps.
     #[command(after_help = "\
 Examples:
-  $ plimsoll events --follow
-  $ plimsoll --output json events --event-type v1.directive.written | jq -r .subject_id")]
+  $ plimsoll cluster events --follow
+  $ plimsoll --output json cluster events --event-type v1.directive.written | jq -r .subject_id")]
     Events(EventsArguments),
     /// Form and check the ledger
     ///
@@ -338,11 +339,11 @@ Examples:
     ///
     /// One line shows the node, and one line each other member as this node sees it: the data that has not arrived from there yet, the
     /// age of the data that has, the difference of its clock, and whether its data is equal. Members report their data every few
-    /// seconds, so it can differ for a moment during writes. Needs an API token with the scope admin.
+    /// seconds, so it can differ for a moment during writes. A member is silent if it has not answered for two seconds. Needs an API token with the scope admin.
     #[command(after_help = "\
 Examples:
   $ plimsoll status --watch
-  $ plimsoll --output json status | jq -r '.members[] | select(.state != \"alive\") | .node_id'")]
+  $ plimsoll --output json status | jq -r '.members[] | select(.silent_ms) | .node_id'")]
     Status {
         /// Refresh every second until Ctrl-C. JSON output has one object a line.
         #[arg(long)]
@@ -353,7 +354,7 @@ Examples:
     /// Needs an API token with the scope admin.
     #[command(after_help = "\
 Example:
-  $ plimsoll members")]
+  $ plimsoll cluster members")]
     Members,
     /// Take a node out of its cluster for good
     ///
@@ -361,7 +362,7 @@ Example:
     /// stop it. It can rejoin only as a new node, with an empty data directory. Needs an API token with the scope admin.
     #[command(after_help = "\
 Example:
-  $ plimsoll --url http://lima.example:7171 leave")]
+  $ plimsoll --url http://lima.example:7171 cluster leave")]
     Leave,
     /// Remove a member that will not come back
     ///
@@ -369,9 +370,9 @@ Example:
     /// Needs an API token with the scope admin.
     #[command(after_help = "\
 Example:
-  $ plimsoll forget 00c0ffee00c0ffee")]
+  $ plimsoll cluster forget 00c0ffee00c0ffee")]
     Forget {
-        /// The id of the member, from `plimsoll members`.
+        /// The id of the member, from `plimsoll cluster members`.
         #[arg(value_name = "NODE")]
         node_id: String,
     },

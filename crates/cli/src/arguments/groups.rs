@@ -1,50 +1,138 @@
-//! The commands in groups, as `--help` and the manual list them.
+//! The grammar of the command line: the verbs of the story on top, and the other commands below nouns.
 //!
-//! clap has no headings for commands, so the list is part of the template of the help. It is made of the commands themselves; a test has
-//! each of them in one group.
+//! [`Command`] is flat, and has every spelling that was released. A noun shows some of its commands a second time, and `--help` hides all
+//! that no group lists. clap has no headings for commands, so the list is part of the template of the help.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
 
+use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{CommandFactory as _, FromArgMatches as _};
+use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _};
 
-use super::Arguments;
+use super::{Arguments, Command};
+use crate::options::Global;
 
 /// The names of the commands, under the headings of `--help`.
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Try it", &["dev"]),
-    ("Changes and environments", &["where", "compare", "repositories", "deployed", "environments", "environment"]),
+    ("A spec has a status", &["track", "set", "list", "get", "history", "artifacts"]),
+    ("Every region knows it", &["serve", "status", "cluster", "backup", "restore"]),
     (
-        "Statuses",
-        &[
-            "track", "set", "post", "get", "list", "cursor", "watch", "history", "explain", "delete", "undelete",
-            "import", "mirror",
-        ],
+        "Its pull requests lead to production",
+        &["where", "compare", "deployed", "environments", "repositories", "validation", "packages", "directives"],
     ),
-    ("Directives", &["directive"]),
-    ("Packages", &["push", "pull", "packages", "package", "manifest"]),
-    ("Validation", &["validation"]),
-    ("Run a node", &["serve", "tls", "backup", "restore", "migrate", "export"]),
-    ("Cluster", &["status", "members", "leave", "forget", "ledger", "events"]),
-    ("More", &["bench", "completions", "man"]),
+    ("More", &["completions", "man"]),
 ];
 
-/// The whole command line, with its commands in groups.
-pub(crate) fn command() -> clap::Command {
-    let command = Arguments::command();
-    let template = template(&command);
-    command.help_template(template)
+pub(super) struct Noun {
+    pub(super) name: &'static str,
+    /// `None` if [`Command`] has the noun itself, with further verbs.
+    about: Option<&'static str>,
+    /// Names of commands in [`Command`].
+    pub(super) verbs: &'static [&'static str],
 }
 
-/// Reads the arguments of the process.
-pub(crate) fn parse() -> Result<Arguments, clap::Error> {
-    let matches = command().try_get_matches()?;
-    let mut arguments = Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut command()))?;
+pub(super) const NOUNS: [Noun; 3] = [
+    Noun {
+        name: "artifacts",
+        about: Some("More on statuses: post, watch, explain, delete, import, export, mirror"),
+        verbs: &[
+            "list", "get", "set", "history", "post", "cursor", "watch", "explain", "delete", "undelete", "import",
+            "export", "mirror",
+        ],
+    },
+    Noun {
+        name: "cluster",
+        about: Some("Manage members, the ledger and certificates; migrate or measure a node"),
+        verbs: &["status", "members", "leave", "forget", "ledger", "events", "tls", "migrate", "bench"],
+    },
+    Noun { name: "packages", about: None, verbs: &["push", "pull", "manifest"] },
+];
+
+/// In the help of a noun, these verbs come after those that it has by itself.
+const FIRST_VERB_PLACE: usize = 10;
+
+const GLOBAL_OPTIONS: &str = "For --url, --token, --output and the other global options, see `plimsoll --help`.";
+
+pub(super) fn is_listed(name: &str) -> bool {
+    GROUPS.iter().any(|(_, names)| names.contains(&name))
+}
+
+/// The whole command line, as completions and manual pages show it.
+pub(crate) fn command() -> clap::Command {
+    let mut root = Arguments::command();
+    for Noun { name, about, verbs } in &NOUNS {
+        let verbs: Vec<clap::Command> = verbs.iter().filter_map(|verb| root.find_subcommand(verb)).cloned().collect();
+        let verbs = verbs.into_iter().zip(FIRST_VERB_PLACE..).map(|(verb, place)| verb.display_order(place));
+        root = match about {
+            Some(about) => {
+                let noun =
+                    clap::Command::new(name).about(*about).subcommand_required(true).arg_required_else_help(true);
+                root.subcommand(noun.subcommands(verbs))
+            }
+            None => root.mut_subcommand(name, |noun| noun.subcommands(verbs)),
+        };
+    }
+    let template = template(&root);
+    root.help_template(template).mut_subcommands(|command| {
+        let is_hidden = !is_listed(command.get_name());
+        command.hide(is_hidden)
+    })
+}
+
+/// The same, but the help of each command only points to the global options.
+fn command_with_short_help() -> clap::Command {
+    let root = command();
+    let is_global = |option: &&Arg| option.is_global_set();
+    let hidden: Vec<Arg> = root.get_arguments().filter(is_global).map(|option| option.clone().hide(true)).collect();
+    root.mut_subcommands(|command| {
+        // clap hands a global option down only to a command that lacks its id, as `where` has its own `timeout`.
+        let is_missing = |option: &&Arg| command.get_arguments().all(|own| own.get_id() != option.get_id());
+        let missing: Vec<Arg> = hidden.iter().filter(is_missing).cloned().collect();
+        point_to_global_options(command.args(missing))
+    })
+}
+
+fn point_to_global_options(command: clap::Command) -> clap::Command {
+    let after_help = match command.get_after_help() {
+        Some(examples) => format!("{examples}\n\n{GLOBAL_OPTIONS}"),
+        None => GLOBAL_OPTIONS.to_owned(),
+    };
+    command.after_help(after_help).mut_subcommands(point_to_global_options)
+}
+
+/// Reads a command line, which begins with the name of the program.
+pub(crate) fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Arguments, clap::Error> {
+    let mut root = command_with_short_help();
+    let matches = root.try_get_matches_from_mut(line)?;
+    refuse_options_before_verb(&mut root, &matches)?;
+    let mut global = Global::from_arg_matches(&matches).map_err(|error| error.format(&mut root))?;
     let is_option = |name| matches.value_source(name) == Some(ValueSource::CommandLine);
     if is_option("token") && !is_option("token_file") {
-        arguments.global.token_file = None;
+        global.token_file = None;
     }
-    Ok(arguments)
+    let command = Command::from_arg_matches(without_noun(&matches)).map_err(|error| error.format(&mut root))?;
+    Ok(Arguments { global, command })
+}
+
+/// For `artifacts post`, the matches whose command is `post`.
+fn without_noun(matches: &ArgMatches) -> &ArgMatches {
+    let Some((name, below)) = matches.subcommand() else { return matches };
+    let verb = below.subcommand_name().unwrap_or_default();
+    let is_below_noun = NOUNS.iter().any(|noun| noun.name == name && noun.verbs.contains(&verb));
+    if is_below_noun { below } else { matches }
+}
+
+/// `packages` alone lists, with options of its own. In `packages --name site list` they would be ignored.
+fn refuse_options_before_verb(root: &mut clap::Command, matches: &ArgMatches) -> Result<(), clap::Error> {
+    let Some((name, below)) = matches.subcommand() else { return Ok(()) };
+    let (Some(verb), Some(noun)) = (below.subcommand_name(), root.find_subcommand_mut(name)) else { return Ok(()) };
+    let own = noun.get_arguments().filter(|option| !option.is_global_set() && option.get_id() != "help");
+    let mut given = own.filter(|option| below.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine));
+    let Some(option) = given.next().map(ToString::to_string) else { return Ok(()) };
+    drop(given);
+    Err(noun.error(ErrorKind::ArgumentConflict, format!("'{option}' cannot stand before '{verb}'")))
 }
 
 fn template(command: &clap::Command) -> String {
@@ -68,24 +156,67 @@ fn template(command: &clap::Command) -> String {
 mod tests {
     use super::*;
 
+    fn parsed(line: &str) -> Result<String, clap::Error> {
+        parse(format!("plimsoll {line}").split(' ')).map(|arguments| format!("{arguments:?}"))
+    }
+
     #[test]
-    fn each_command_is_in_one_group() {
+    fn the_help_lists_22_commands_or_fewer_and_each_is_in_one_group() {
         let command = command();
-        let mut commands: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        let shown = command.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut shown: Vec<&str> = shown.map(clap::Command::get_name).collect();
         let mut listed: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
-        commands.sort_unstable();
+        shown.sort_unstable();
         listed.sort_unstable();
-        assert_eq!(listed, commands);
+        assert_eq!(listed, shown);
+        assert!(listed.len() <= 22);
+    }
+
+    #[test]
+    fn each_hidden_command_has_a_place_below_a_noun() {
+        let command = command();
+        let hidden = command.get_subcommands().filter(|command| command.is_hide_set()).map(clap::Command::get_name);
+        let homeless: Vec<&str> = hidden.filter(|name| !NOUNS.iter().any(|noun| noun.verbs.contains(name))).collect();
+        // `environments` and `packages` have verbs of their own for the options of these two.
+        assert_eq!(homeless, ["environment", "package"]);
     }
 
     #[test]
     fn the_help_has_a_line_for_each_command() {
         let (short, long) = (command().render_help().to_string(), command().render_long_help().to_string());
         for help in [short, long] {
-            assert!(help.starts_with("Plimsoll stores"), "{help}");
-            assert!(help.contains("\nCluster:\n  status        Show a node"), "{help}");
+            assert!(help.starts_with("A spec has a status"), "{help}");
+            assert!(help.contains("\nEvery region knows it:\n  serve         Run a node"), "{help}");
             assert!(help.contains("--url <URL>") && help.contains("Exit codes:"), "{help}");
             assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
+        }
+    }
+
+    #[test]
+    fn the_help_of_a_command_only_points_to_the_global_options() {
+        command_with_short_help().debug_assert();
+        for line in ["list --help", "cluster ledger init --help", "help artifacts post"] {
+            let help = parsed(line).unwrap_err().to_string();
+            assert!(help.contains(GLOBAL_OPTIONS) && !help.contains("--token-file"), "{help}");
+        }
+    }
+
+    #[test]
+    fn global_options_may_stand_anywhere_around_a_noun() {
+        let expected = parsed("--url http://a members").unwrap();
+        assert!(expected.contains("http://a"));
+        for line in
+            ["--url http://a cluster members", "cluster --url http://a members", "cluster members --url http://a"]
+        {
+            assert_eq!(parsed(line).unwrap(), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn an_option_of_a_bare_noun_is_refused_before_a_verb() {
+        assert!(parsed("packages --url http://a list --name site").is_ok());
+        for line in ["packages --name site list", "environments --all get staging", "dev --nodes 2 heal"] {
+            assert!(parsed(line).unwrap_err().to_string().contains("cannot stand before"), "{line}");
         }
     }
 

@@ -6,7 +6,7 @@ use std::{env, fs};
 use clap::{Arg, Command};
 
 use super::command;
-use super::groups::GROUPS;
+use super::groups::{GROUPS, NOUNS, is_listed};
 use crate::options::GLOBAL;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
@@ -32,7 +32,7 @@ fn reference() -> String {
     for (heading, names) in GROUPS {
         write!(page, "\n## {heading}\n").unwrap();
         for name in *names {
-            describe(root.find_subcommand(name).unwrap(), &mut page);
+            describe("###", root.find_subcommand(name).unwrap(), None, &mut page);
         }
     }
     let global: Vec<Arg> = root.get_arguments().filter(|arg| arg.get_help_heading() == Some(GLOBAL)).cloned().collect();
@@ -45,18 +45,17 @@ fn reference() -> String {
     page
 }
 
-/// A command, or each of its subcommands.
-fn describe(command: &Command, page: &mut String) {
-    title("###", command, page);
-    let own: Vec<&Command> = command.get_subcommands().filter(|own| own.get_name() != "help").collect();
-    match own.first() {
-        None => usage(command, None, page),
-        Some(first) => {
-            for own in &own {
-                title("####", own, page);
-                usage(own, Some(*first).filter(|first| first.get_name() != own.get_name()), page);
-            }
-        }
+/// A command, and each of its subcommands. A verb that also stands on top is described there.
+fn describe(level: &str, command: &Command, sibling: Option<&Command>, page: &mut String) {
+    title(level, command, page);
+    if command.get_after_help().is_some() {
+        usage(command, sibling, page);
+    }
+    let verbs = NOUNS.iter().find(|noun| noun.name == command.get_name()).map_or(&[][..], |noun| noun.verbs);
+    let is_elsewhere = |name: &str| name == "help" || (verbs.contains(&name) && is_listed(name));
+    let own: Vec<&Command> = command.get_subcommands().filter(|own| !is_elsewhere(own.get_name())).collect();
+    for (index, subcommand) in own.iter().enumerate() {
+        describe("####", subcommand, (index > 0).then(|| own[0]), page);
     }
 }
 

@@ -1,4 +1,4 @@
-//! The flags of `plimsoll bench`.
+//! The flags of `plimsoll cluster bench`.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
@@ -9,7 +9,7 @@ use clap::{ArgGroup, Args, Subcommand};
 
 use super::schedule::Load;
 
-/// `plimsoll bench`.
+/// `plimsoll cluster bench`.
 #[derive(Debug, Args)]
 pub(crate) struct BenchArguments {
     /// What to do.
@@ -17,30 +17,30 @@ pub(crate) struct BenchArguments {
     pub(crate) command: BenchCommand,
 }
 
-/// What `plimsoll bench` can do.
+/// What `plimsoll cluster bench` can do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BenchCommand {
     /// Read the versions of random artifacts
     #[command(after_help = "\
 Example:
-  $ plimsoll bench cursor --max")]
+  $ plimsoll cluster bench cursor --max")]
     Cursor(LoadArguments),
     /// Post transitions, one in each request
     ///
     /// The first transition of an artifact opens a ref, the second resolves it, and so on.
     #[command(after_help = "\
 Example:
-  $ plimsoll bench post --rate 1000 --seconds 60")]
+  $ plimsoll cluster bench post --rate 1000 --seconds 60")]
     Post(LoadArguments),
     /// Read versions and post transitions
     #[command(after_help = "\
 Example:
-  $ plimsoll bench mixed --max --reads 0.99")]
+  $ plimsoll cluster bench mixed --max --reads 0.99")]
     Mixed(MixedArguments),
     /// Post transitions in batches
     #[command(after_help = "\
 Example:
-  $ plimsoll bench batch --max --lines 10000")]
+  $ plimsoll cluster bench batch --max --lines 10000")]
     Batch(BatchArguments),
     /// Run a minimal server as a baseline for comparisons
     ///
@@ -48,7 +48,7 @@ Example:
     /// parses a post, appends it to a file, and answers after an fdatasync, which is shared by all requests that wait for it.
     #[command(after_help = "\
 Example:
-  $ plimsoll bench floor --data-dir /var/tmp/floor")]
+  $ plimsoll cluster bench floor --data-dir /var/tmp/floor")]
     Floor(FloorArguments),
     /// Compare a node with the minimal server, and check its performance targets
     ///
@@ -56,8 +56,8 @@ Example:
     /// misses a target.
     #[command(after_help = "\
 Example:
-  $ plimsoll bench floor --data-dir /var/tmp/floor &
-  $ plimsoll bench compare --url http://127.0.0.1:7171 --floor http://127.0.0.1:7272")]
+  $ plimsoll cluster bench floor --data-dir /var/tmp/floor &
+  $ plimsoll cluster bench compare --url http://127.0.0.1:7171 --floor http://127.0.0.1:7272")]
     Compare(CompareArguments),
 }
 
@@ -155,7 +155,7 @@ pub(crate) struct FloorArguments {
 /// The flags of a comparison.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct CompareArguments {
-    /// The URL of `plimsoll bench floor`.
+    /// The URL of `plimsoll cluster bench floor`.
     #[arg(long, default_value = "http://127.0.0.1:7272", value_name = "URL")]
     pub(crate) floor: String,
     /// The number of rounds. Each one measures everything once on both servers.
@@ -167,7 +167,7 @@ pub(crate) struct CompareArguments {
     /// What the requests are about.
     #[command(flatten)]
     pub(crate) artifacts: ArtifactArguments,
-    /// The number of transitions in a batch. The default is that of `plimsoll import`.
+    /// The number of transitions in a batch. The default is that of `plimsoll artifacts import`.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(crate) lines: u32,
     /// The number of connections that post batches. An import uses one.

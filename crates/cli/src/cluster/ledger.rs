@@ -1,4 +1,4 @@
-//! `plimsoll ledger` and `plimsoll events`.
+//! `plimsoll cluster ledger` and `plimsoll cluster events`.
 
 use std::iter;
 use std::time::Duration;
@@ -23,19 +23,19 @@ pub(crate) enum LedgerCommand {
     /// that never had another member has a ledger from the start, and nodes that join it share that ledger.
     #[command(after_help = "\
 Example:
-  $ plimsoll ledger init")]
+  $ plimsoll cluster ledger init")]
     Init,
     /// Show the state of the ledger on a node
     #[command(after_help = "\
 Example:
-  $ plimsoll ledger status")]
+  $ plimsoll cluster ledger status")]
     Status,
     /// Check the ledger of a node against its events
     ///
     /// The node replays all events, and compares the result with its stored state.
     #[command(after_help = "\
 Example:
-  $ plimsoll ledger verify")]
+  $ plimsoll cluster ledger verify")]
     Verify,
     /// Continue a ledger whose quorum is lost for good
     ///
@@ -43,7 +43,7 @@ Example:
     /// it. Data that only the lost nodes had is lost. If another member has more of the ledger, the node refuses and names that member.
     #[command(after_help = "\
 Example:
-  $ plimsoll --url http://paris.example:7171 ledger recover")]
+  $ plimsoll --url http://paris.example:7171 cluster ledger recover")]
     Recover,
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct EventsArguments {
     /// Start after the event with this number.
     #[arg(long, value_name = "SEQUENCE", default_value_t = 0)]
     since: u64,
-    /// The ledger to which the number belongs, from `plimsoll ledger status`. The command fails if it has been replaced by another one.
+    /// The ledger to which the number belongs, from `plimsoll cluster ledger status`. The command fails if it has been replaced by another one.
     #[arg(long, value_name = "LEDGER")]
     ledger: Option<String>,
     /// Continue with new events until Ctrl-C.
@@ -80,12 +80,12 @@ pub(crate) async fn run(client: &Client, command: &LedgerCommand, printer: &mut 
             printer.answer(&formed, || format!("formed the ledger {}; all members join it", formed.id))
         }
         LedgerCommand::Recover => {
-            refuse_balancer(client, "ledger recover").await?;
+            refuse_balancer(client, "cluster ledger recover").await?;
             let formed = client.recover_ledger().await.map_err(Failure::request("recover the ledger"))?;
             printer.answer(&formed, || format!("the ledger continues as {}; the remaining members join it", formed.id))
         }
         LedgerCommand::Verify => {
-            refuse_balancer(client, "ledger verify").await?;
+            refuse_balancer(client, "cluster ledger verify").await?;
             let found = client.verify_ledger().await.map_err(Failure::request("verify the ledger"))?;
             let LedgerVerification { is_sound, events, digest, folded_digest } = &found;
             printer.answer(&found, || match is_sound {

@@ -28,7 +28,7 @@ const TELLING_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) async fn status(client: &Client, is_watched: bool, printer: &mut Printer) -> Result<(), Failure> {
     let mut differences = Differences::default();
     loop {
-        match client.cluster().await {
+        match client.cluster_probed().await {
             Ok(status) => {
                 differences.note(&status);
                 if differences.are_open() && !is_watched && printer.format() == Format::Text {
@@ -63,7 +63,7 @@ struct Difference {
 
 impl Differences {
     fn note(&mut self, status: &ClusterStatus) {
-        let differs = |member: &&ClusterMember| data(member, &status.digest) == "differs";
+        let differs = |member: &&ClusterMember| member.silent_ms.is_none() && data(member, &status.digest) == "differs";
         let differing = status.members.iter().filter(differs).map(|member| {
             let digest = member.digest.clone();
             let now = |has_changed| Difference { digest: digest.clone(), since: Instant::now(), has_changed };
@@ -134,7 +134,7 @@ pub(crate) async fn leave(client: &Client, printer: &mut Printer) -> Result<(), 
     let (Some(url), None) = (urls.next(), urls.next()) else {
         return Err(Failure::Config { detail: "one node leaves at a time: give only its URL, with --url".to_owned() });
     };
-    refuse_balancer(client, "leave").await?;
+    refuse_balancer(client, "cluster leave").await?;
     client.leave().await.map_err(Failure::request("leave the cluster"))?;
     printer.answer(&json!({"url": url, "left": true}), || {
         format!(
@@ -188,7 +188,7 @@ fn status_row(member: &ClusterMember, digest: &str) -> [String; 9] {
     [
         member.node_id.clone(),
         member.region.clone(),
-        member.state.clone(),
+        state(member).to_owned(),
         member.http.clone(),
         member.version.clone(),
         behind(member),
@@ -196,6 +196,11 @@ fn status_row(member: &ClusterMember, digest: &str) -> [String; 9] {
         or_nothing(member.last_seen.as_deref().map(to_the_second)),
         data(member, digest).to_owned(),
     ]
+}
+
+/// The failure detector takes longer than probes to give a member up.
+fn state(member: &ClusterMember) -> &str {
+    if member.silent_ms.is_some() && member.state() != MemberState::Down { "silent" } else { &member.state }
 }
 
 /// How much of a member is not here yet, and how long ago all of it was.
@@ -223,6 +228,7 @@ fn clock(millis: i64) -> String {
 fn data(member: &ClusterMember, digest: &str) -> &'static str {
     match &member.digest {
         _ if is_gone(member) => NOTHING,
+        _ if member.silent_ms.is_some() => "unknown",
         None => "unknown",
         Some(reported) if reported == digest => "equal",
         Some(_) => "differs",
@@ -245,7 +251,7 @@ pub(crate) fn ledger_line(ledger: &LedgerStatus) -> String {
     let led = leader.as_ref().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     match ledger.state() {
         LedgerState::None => {
-            "no ledger yet, so only statuses can be written: form one with `plimsoll ledger init`".to_owned()
+            "no ledger yet, so only statuses can be written: form one with `plimsoll cluster ledger init`".to_owned()
         }
         LedgerState::Ready => format!("ledger {id}: {applied} events, {led}, {voters}{absent}"),
         LedgerState::Forming => {
@@ -299,7 +305,7 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
         ([], _) if !differences.0.is_empty() => format!("{size}, with changes in transit"),
         ([], _) => format!("{size}, all equal"),
         _ if status.state() == NodeState::Leaving => {
-            format!("{size}; this node is leaving, or has left. Stop it when `plimsoll leave` has finished")
+            format!("{size}; this node is leaving, or has left. Stop it when `plimsoll cluster leave` has finished")
         }
         ([_], _) if status.state() == NodeState::CatchingUp => {
             format!("{size}; this node has just started, and is downloading data from the others")
@@ -310,12 +316,15 @@ fn summary(status: &ClusterStatus, differences: &Differences) -> String {
 
 /// What is wrong with a member, by name; `None` if all is well.
 fn what_is_wrong(member: &ClusterMember, status: &ClusterStatus, differences: &Differences) -> Option<String> {
-    let presence = match member.state() {
-        MemberState::Alive if member.connected => None,
-        MemberState::Alive => Some("is not connected".to_owned()),
-        _ => Some(format!("is {}", member.state)),
+    let presence = match (member.state(), member.silent_ms) {
+        (MemberState::Down, Some(silent_ms)) => Some(format!("is down: no contact for {}", age(silent_ms))),
+        (_, Some(silent_ms)) => Some(format!("is silent: no contact for {}", age(silent_ms))),
+        (MemberState::Alive, None) if member.connected => None,
+        (MemberState::Alive, None) => Some("is not connected".to_owned()),
+        (_, None) => Some(format!("is {}", member.state)),
     };
     let data = match &member.digest {
+        _ if member.silent_ms.is_some() => None,
         None => Some("has not reported its data yet".to_owned()),
         Some(digest) if *digest != status.digest && differences.lasts(member) => Some("has different data".to_owned()),
         Some(_) => None,
@@ -337,6 +346,7 @@ mod tests {
             peer: "us.example:7172".to_owned(),
             version: "0.1.0".to_owned(),
             connected: true,
+            silent_ms: None,
             lag_facts: Some(0),
             lag_ms: Some(120),
             clock_offset_ms: Some(-3),
@@ -361,6 +371,7 @@ mod tests {
             cluster: Some("c".to_owned()),
             cluster_id: None,
             trouble: None,
+            cut: false,
             peer: Some("eu.example:7172".to_owned()),
             version: "0.1.0".to_owned(),
             ledger: None,
@@ -421,6 +432,8 @@ n-2   us      us.example:7172  us.example:7171  alive  0.1.0";
         let trouble = Some("no answer".to_owned());
         let down = ClusterMember { state: "down".to_owned(), connected: false, trouble, ..member("n-2") };
         assert_eq!(wrong(down), "n-2 in us is down; no answer");
+        let silent = ClusterMember { silent_ms: Some(4_200), ..member("n-2") };
+        assert_eq!(wrong(silent), "n-2 in us is silent: no contact for 4.2 s");
         assert_eq!(wrong(ClusterMember { connected: false, ..member("n-2") }), "n-2 in us is not connected");
         assert_eq!(wrong(ClusterMember { digest: None, ..member("n-2") }), "n-2 in us has not reported its data yet");
         let fenced = ClusterStatus { state: "clock_fenced".to_owned(), ..status(Vec::new()) };

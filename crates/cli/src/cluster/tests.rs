@@ -101,10 +101,10 @@ async fn forget_removes_a_member_unless_it_is_connected_or_unknown() {
     assert_eq!((run.exit, run.answers.as_str()), (Exit::Done, "removed 00000000000000d0\n"));
     let run = node.run(&["forget", "00000000000000b0"]).await;
     assert_eq!(run.exit, Exit::Conflict);
-    assert!(run.remarks.contains("plimsoll leave"), "{}", run.remarks);
+    assert!(run.remarks.contains("plimsoll cluster leave"), "{}", run.remarks);
     let run = node.run(&["forget", "00000000000000aa"]).await;
     assert_eq!(run.exit, Exit::Refused);
-    assert!(run.remarks.contains("plimsoll members"), "{}", run.remarks);
+    assert!(run.remarks.contains("plimsoll cluster members"), "{}", run.remarks);
     let asked = node.requests.lock().unwrap().len();
     assert_eq!(node.run(&["forget", "b"]).await.exit, Exit::Refused);
     assert_eq!(node.requests.lock().unwrap().len(), asked, "an invalid node id is not sent");

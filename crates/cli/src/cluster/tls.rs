@@ -1,4 +1,4 @@
-//! `plimsoll tls`: makes the CA of a cluster and the certificates of its nodes, and tells what is in a TLS directory.
+//! `plimsoll cluster tls`: makes the CA of a cluster and the certificates of its nodes, and tells what is in a TLS directory.
 
 mod new_files;
 #[cfg(test)]
@@ -28,7 +28,7 @@ pub(crate) enum TlsCommand {
     /// Writes ca.pem and ca.key. Anyone who has ca.key can add nodes to the cluster: do not store it on the nodes, and keep a safe copy.
     #[command(after_help = "\
 Example:
-  $ plimsoll tls ca --out ca")]
+  $ plimsoll cluster tls ca --out ca")]
     Ca(CaArguments),
     /// Create the certificate of a node
     ///
@@ -42,14 +42,14 @@ Example:
     /// certificate from ca.pem.
     #[command(after_help = "\
 Example:
-  $ plimsoll tls node --ca ca --out tokyo --host tokyo.example --host 10.0.0.1")]
+  $ plimsoll cluster tls node --ca ca --out tokyo --host tokyo.example --host 10.0.0.1")]
     Node(NodeArguments),
     /// Show the certificates in a folder, and check whether a node can use them
     ///
     /// It takes the folder of a node or of a CA. The exit code is 2 if a node could not use the files.
     #[command(after_help = "\
 Example:
-  $ plimsoll --output json tls show tokyo | jq '.certificates[].days_left'")]
+  $ plimsoll --output json cluster tls show tokyo | jq '.certificates[].days_left'")]
     Show {
         /// The folder.
         #[arg(value_name = "DIR")]
@@ -191,7 +191,7 @@ fn left(days: i64, warning: Option<Severity>) -> String {
 
 fn read(path: &Path) -> Result<String, Failure> {
     fs::read_to_string(path).map_err(|error| Failure::Config {
-        detail: format!("cannot read {}: {error}. To create a CA, run `plimsoll tls ca`", path.display()),
+        detail: format!("cannot read {}: {error}. To create a CA, run `plimsoll cluster tls ca`", path.display()),
     })
 }
 

@@ -1,10 +1,12 @@
-//! Kills a node for the show, and starts it again.
+//! Lets the show act on the running nodes: kill one, start it again, and offer the trial of a partition.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
 use plimsoll_node::config::Sources;
 use plimsoll_node::node::RunningNode;
+use plimsoll_node::trial::Trial;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
@@ -23,12 +25,16 @@ pub(super) type Orders = mpsc::Receiver<Order>;
 /// Sends orders to the owner of the nodes.
 pub(super) struct NodeControl(mpsc::Sender<Order>);
 
-/// Something that is to be done to a node.
+/// Something that is to be done to the nodes.
 pub(super) struct Order {
-    place: usize,
-    /// Started with these, or else killed.
-    start: Option<Sources>,
+    task: Task,
     done: oneshot::Sender<Result<(), Failure>>,
+}
+
+enum Task {
+    Kill { place: usize },
+    Start { place: usize, settings: Sources },
+    OfferTrial(Arc<dyn Trial>),
 }
 
 impl NodeControl {
@@ -39,31 +45,41 @@ impl NodeControl {
 
     /// Ends the node at a place without a word to anybody, as a loss of power does.
     pub(super) async fn kill(&self, place: usize) -> Result<(), Failure> {
-        self.order(place, None).await
+        self.order(Task::Kill { place }).await
     }
 
     /// Starts it again. No other one may have been killed meanwhile.
     pub(super) async fn start(&self, place: usize, settings: Sources) -> Result<(), Failure> {
-        self.order(place, Some(settings)).await
+        self.order(Task::Start { place, settings }).await
     }
 
-    async fn order(&self, place: usize, start: Option<Sources>) -> Result<(), Failure> {
+    pub(super) async fn offer_trial(&self, trial: Arc<dyn Trial>) -> Result<(), Failure> {
+        self.order(Task::OfferTrial(trial)).await
+    }
+
+    async fn order(&self, task: Task) -> Result<(), Failure> {
         let (done, is_done) = oneshot::channel();
         let gone = || Failure::Other(anyhow!("the nodes are stopping"));
-        self.0.send(Order { place, start, done }).await.map_err(|_| gone())?;
+        self.0.send(Order { task, done }).await.map_err(|_| gone())?;
         is_done.await.map_err(|_| gone())?
     }
 }
 
 impl Order {
     pub(super) async fn carry_out(self, running: &mut Vec<RunningNode>) {
-        let Self { place, start, done } = self;
-        let outcome = match start {
-            None => {
+        let Self { task, done } = self;
+        let outcome = match task {
+            Task::Kill { place } => {
                 drop(running.remove(place));
                 Ok(())
             }
-            Some(settings) => start_again(settings).await.map(|node| running.insert(place, node)),
+            Task::Start { place, settings } => start_again(settings).await.map(|node| running.insert(place, node)),
+            Task::OfferTrial(trial) => {
+                for node in running {
+                    node.offer_trial(Arc::clone(&trial));
+                }
+                Ok(())
+            }
         };
         // The show may have been ended.
         let _ = done.send(outcome);

@@ -23,7 +23,7 @@ pub(super) const SECRET: &str = "dev-token";
 const TENANT: &str = "dev";
 
 /// The data of this cluster is no other's.
-const CLUSTER: &str = "dev";
+pub(super) const CLUSTER: &str = "dev";
 
 /// The default address of the first node, as for `plimsoll serve`.
 pub(super) const USUAL_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7171);

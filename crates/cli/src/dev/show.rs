@@ -13,6 +13,7 @@ mod whereabouts;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -25,6 +26,7 @@ use serde_json::{Value, json};
 use self::together::Equal;
 use super::node_control::NodeControl;
 use super::nodes::{SECRET, Site};
+use super::partition::Regions;
 use super::repository::Repository;
 use crate::failure::Failure;
 use crate::printer::{Format, Lines, Printer, shell_word};
@@ -41,12 +43,21 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The steps on the ledger need a quorum that survives the loss of a node.
 pub(super) const LEDGER_NODES_MIN: usize = 3;
 
+/// Both tours leave the same data for the console.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tour {
+    /// The two endpoints, a late post, the partition, and one `where`.
+    Short,
+    Full,
+}
+
 /// The stage. It is never without a site.
 pub(super) struct Stage<'a> {
     sites: Vec<Site>,
     control: NodeControl,
     /// `None` without git, or with too few nodes.
     repository: Option<Repository>,
+    tour: Tour,
     printer: &'a mut Printer,
 }
 
@@ -55,10 +66,11 @@ impl<'a> Stage<'a> {
         sites: Vec<Site>,
         control: NodeControl,
         repository: Option<Repository>,
+        tour: Tour,
         printer: &'a mut Printer,
     ) -> Self {
         assert!(!sites.is_empty(), "a show has a node");
-        Self { sites, control, repository, printer }
+        Self { sites, control, repository, tour, printer }
     }
 
     /// The whole show. `place` tells where the data is.
@@ -89,6 +101,11 @@ impl<'a> Stage<'a> {
             self.show_ledger().await?;
             self.show_package().await?;
         }
+        if self.sites.len() > 1 {
+            // Only now, or a visitor's cut would get in the way of the tour's.
+            let regions = Regions::at(self.sites.iter().map(|site| (site.region.clone(), site.url.clone())))?;
+            self.control.offer_trial(Arc::new(regions)).await?;
+        }
         self.leave_open()
     }
 
@@ -99,6 +116,10 @@ impl<'a> Stage<'a> {
     fn say(&mut self, value: &Value, text: impl FnOnce() -> String) -> Result<(), Failure> {
         self.printer.answer(value, || Lines::of(&text()))?;
         self.printer.flush()
+    }
+
+    fn say_in_full_tour(&mut self, value: &Value, text: impl FnOnce() -> String) -> Result<(), Failure> {
+        if self.tour == Tour::Full { self.say(value, text) } else { Ok(()) }
     }
 
     /// People get one line, and programs get the body too.
@@ -126,7 +147,8 @@ impl<'a> Stage<'a> {
                 format!("{} nodes form a cluster, with their data in {place}: {}.", sites.len(), nodes.join(", "))
             }
         };
-        self.say(&value, || text)
+        let console = format!("{}/console", self.first().url);
+        self.say(&value, || format!("The console is at {console}, and needs no sign-in.\n{text}"))
     }
 
     async fn import(&mut self) -> Result<(), Failure> {
@@ -141,8 +163,12 @@ impl<'a> Stage<'a> {
         let with = |status: u16| statuses.iter().filter(|with| **with == status).count();
         let (accepted, repeated) = (with(201), with(200));
         let counts = json!({"accepted": accepted, "repeated": repeated});
-        let text =
-            || format!("Imported from uber/submitqueue: {accepted} transitions accepted, {repeated} already known.");
+        let text = || {
+            format!(
+                "The sample data are a shop's specs, and {} transitions from a public repository's pull requests.\n",
+                accepted + repeated
+            )
+        };
         if self.sites.len() == 1 {
             return self.say(&json!({"imported": counts}), text);
         }
@@ -153,6 +179,16 @@ impl<'a> Stage<'a> {
     async fn show_one_node(&mut self, opened: &PostTransition) -> Result<(), Failure> {
         self.heading("1. Post a transition at one node, and read its cursor at any node.")?;
         self.post(&format!("POST /projections/transitions: {ARTIFACT} is in review"), opened).await?;
+        if self.tour == Tour::Full {
+            self.show_retry_and_refusal(opened).await?;
+        }
+        if let Some(cursor) = cursor(self.first(), &CursorQuery::default()).await? {
+            self.print_response(&format!("GET /projections/{ARTIFACT}/cursor"), 200, &cursor)?;
+        }
+        Ok(())
+    }
+
+    async fn show_retry_and_refusal(&mut self, opened: &PostTransition) -> Result<(), Failure> {
         self.post("the same again, as after a lost response: nothing changes", opened).await?;
         let unknown = PostTransition {
             transition_id: format!("{}-unknown", opened.transition_id),
@@ -165,11 +201,7 @@ impl<'a> Stage<'a> {
             }],
             ..opened.clone()
         };
-        self.post("a pull request that no transition has announced", &unknown).await?;
-        if let Some(cursor) = cursor(self.first(), &CursorQuery::default()).await? {
-            self.print_response(&format!("GET /projections/{ARTIFACT}/cursor"), 200, &cursor)?;
-        }
-        Ok(())
+        self.post("a pull request that no transition has announced", &unknown).await
     }
 
     /// A transition that this store has not seen: a kept data directory has seen those of earlier shows.
@@ -223,29 +255,27 @@ impl<'a> Stage<'a> {
     fn leave_open(&mut self) -> Result<(), Failure> {
         let (url, other) = (self.first().url.clone(), &self.last().url);
         let curl = format!("curl -H 'Authorization: Bearer {SECRET}'");
-        let mut tries = vec![
-            format!("{curl} {other}/projections/{ARTIFACT}/cursor"),
-            format!("{curl} '{url}/projections?status=merged&limit=3'"),
-        ];
-        if self.sites.len() > 1 {
-            tries.push(format!("{curl} {other}/cluster"));
-        }
         let program = program(std::env::args().next(), std::env::current_exe().ok());
-        tries.push(format!("{program} --url {other} --token {SECRET} status"));
-        if self.sites.len() >= LEDGER_NODES_MIN {
-            tries.push(format!("{program} --url {url} --token {SECRET} directive diff login-flow"));
+        let plimsoll = format!("{program} --url {url} --token {SECRET}");
+        let mut tries = vec![format!("{plimsoll} list --group 'in review'")];
+        if self.sites.len() > 1 {
+            tries.push(format!("{plimsoll} dev cut {}", self.last().region));
+            tries.push(format!("{plimsoll} dev heal"));
         }
         if self.repository.is_some() {
-            tries.push(format!("{program} --url {other} --token {SECRET} where {ARTIFACT}"));
-            tries.push(format!("{program} --url {url} --token {SECRET} validation status"));
+            tries.push(format!("{plimsoll} where {ARTIFACT}"));
         }
+        tries.push(format!("{curl} {other}/projections/{ARTIFACT}/cursor"));
         tries.push(format!("{curl} -N {url}/projections/changes"));
         let urls: Vec<&str> = self.sites.iter().map(|site| site.url.as_str()).collect();
         let (docs, console) = (format!("{url}/docs"), format!("{url}/console"));
         let value = json!({"url": url, "urls": urls, "token": SECRET, "docs": docs, "console": console, "try": tries});
+        let page = match self.sites.len() {
+            1 => format!("See it all in a browser: {console}"),
+            _ => format!("Try a partition in a browser: {console}/cluster"),
+        };
         let text = format!(
-            "\nServing until Ctrl-C at {}\nThe API token is {SECRET}. Try:\n  {}\nThe API is described at {docs}\n\
-             See it all in a browser, without signing in: {console}",
+            "\nServing until Ctrl-C at {}\nThe API token is {SECRET}. Try:\n  {}\nThe API is described at {docs}\n{page}",
             urls.join(" "),
             tries.join("\n  ")
         );

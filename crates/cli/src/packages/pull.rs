@@ -1,4 +1,4 @@
-//! `plimsoll pull`.
+//! `plimsoll packages pull`.
 
 use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, Write as _};

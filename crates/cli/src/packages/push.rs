@@ -1,4 +1,4 @@
-//! `plimsoll push`.
+//! `plimsoll packages push`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

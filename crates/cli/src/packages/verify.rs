@@ -1,4 +1,4 @@
-//! `plimsoll manifest --verify`.
+//! `plimsoll packages manifest --verify`.
 
 use std::fs;
 use std::path::Path;

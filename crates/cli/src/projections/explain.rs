@@ -1,4 +1,4 @@
-//! `plimsoll explain`.
+//! `plimsoll artifacts explain`.
 
 use plimsoll_client::Client;
 use plimsoll_client::wire::http::v1::{

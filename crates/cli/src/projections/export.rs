@@ -1,4 +1,4 @@
-//! `plimsoll export`: writes what a data directory has as files to import. No node runs on it meanwhile.
+//! `plimsoll artifacts export`: writes what a data directory has as files to import. No node runs on it meanwhile.
 
 use std::path::PathBuf;
 
@@ -40,7 +40,8 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
         lines.extend(files.iter().map(listed));
         if !retired.is_empty() {
             lines.push(
-                "An import retires nothing. These files name the retired artifacts, for `plimsoll delete`:".to_owned(),
+                "An import retires nothing. These files name the retired artifacts, for `plimsoll artifacts delete`:"
+                    .to_owned(),
             );
             lines.extend(retired.iter().map(listed));
         }

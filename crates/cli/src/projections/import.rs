@@ -1,4 +1,4 @@
-//! `plimsoll import`.
+//! `plimsoll artifacts import`.
 //!
 //! The file is posted in chunks, one request at a time, so that a retry is small and order is kept. A line is done once
 //! it was answered for good; the import ends at the first line that is not, for what follows may be of the same artifact

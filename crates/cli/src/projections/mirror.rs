@@ -1,4 +1,4 @@
-//! `plimsoll mirror`: keeps the projections of a store in a SQLite file.
+//! `plimsoll artifacts mirror`: keeps the projections of a store in a SQLite file.
 //!
 //! The change feed tells which artifacts have changed. Each is read whole then, at the position of its event, and replaces its rows in
 //! one transaction: so no reader sees half of a transition. Where changes were missed, the listing is compared with the file.

@@ -1,4 +1,4 @@
-//! `plimsoll post` and `delete`.
+//! `plimsoll artifacts post` and `delete`.
 
 use std::io::Read as _;
 

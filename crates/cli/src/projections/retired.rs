@@ -146,7 +146,7 @@ pub(super) fn count_refs(count: usize) -> String {
 /// A command about an artifact, to copy into a shell.
 pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
     let end_of_options = if artifact_id.starts_with('-') { "-- " } else { "" };
-    format!("plimsoll {command} {end_of_options}{}", shell_word(artifact_id))
+    format!("plimsoll artifacts {command} {end_of_options}{}", shell_word(artifact_id))
 }
 
 #[cfg(test)]

@@ -100,7 +100,7 @@ async fn a_closed_package_is_read_without_a_majority() {
 async fn a_change_of_a_directive_that_is_missing_says_how_to_write_one() {
     let run = FakeNode::new().run(&["directive", "put", "x", "--title", "X"]).await;
     assert_eq!(run.exit, Exit::Refused);
-    assert!(run.remarks.contains("plimsoll directive put x FILE"), "{}", run.remarks);
+    assert!(run.remarks.contains("plimsoll directives put x FILE"), "{}", run.remarks);
 }
 
 #[tokio::test(start_paused = true)]

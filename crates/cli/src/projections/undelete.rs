@@ -1,4 +1,4 @@
-//! `plimsoll undelete`.
+//! `plimsoll artifacts undelete`.
 //!
 //! A retirement is never removed. The artifact comes back by new transitions, which say again what the retirement hides: see [`plan`].
 //! The first is posted only if the artifact is still absent, so an artifact that came back by itself is left alone.

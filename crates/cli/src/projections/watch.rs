@@ -1,4 +1,4 @@
-//! `plimsoll watch`.
+//! `plimsoll artifacts watch`.
 
 use plimsoll_client::{Cause, Client, Error};
 use serde_json::json;

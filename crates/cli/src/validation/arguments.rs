@@ -105,7 +105,7 @@ Examples:
     /// command gets the variables STOVEPIPE_HEAD_URI, STOVEPIPE_BASE_URI (empty for a full build), STOVEPIPE_QUEUE and STOVEPIPE_METADATA,
     /// and does not get PLIMSOLL_TOKEN or PLIMSOLL_TOKEN_FILE; it runs as the same user, though, and can read a token file. Its output goes
     /// to standard error and to the log of the attempt. In a monorepo it may write a verdict for each project to the file that
-    /// STOVEPIPE_RESULTS names: see docs/guides/monorepo.md.
+    /// STOVEPIPE_RESULTS names: see docs/guides/validation.md#monorepos.
     ///
     /// Ctrl-C, SIGTERM and SIGHUP stop the build, and return the attempt to the queue. The API token needs the scope write.
     #[command(after_help = "\

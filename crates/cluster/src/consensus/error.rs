@@ -18,7 +18,7 @@ pub enum SubmitError {
     /// A member runs an older version, which could not apply the command's event. The command was not executed.
     #[error(
         "a member has a version that does not support this yet: upgrade it first, or remove it with `plimsoll \
-         forget` if it will not come back"
+         cluster forget` if it will not come back"
     )]
     UpgradeNeeded,
     /// The leader cannot read the data that the command needs. The command was not executed.

@@ -20,7 +20,7 @@ const SUCCESSOR_PATIENCE: Duration = Duration::from_secs(5);
 pub enum QuorumRisk {
     #[error(
         "the ledger has no quorum, and may need the member that would be removed to get it back. Start the voters that are down. If they are lost for \
-         good, run `plimsoll ledger recover` first"
+         good, run `plimsoll cluster ledger recover` first"
     )]
     NoQuorum,
     #[error(

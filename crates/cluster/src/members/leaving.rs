@@ -1,4 +1,4 @@
-//! Decommissioning: `plimsoll leave` for a running node, and `plimsoll forget` for a dead one.
+//! Decommissioning: `plimsoll cluster leave` for a running node, and `plimsoll cluster forget` for a dead one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub enum LeaveError {
     /// The member is alive.
     #[error(
         "the member {0} is connected to this or another node, or was a moment ago: stop it and wait until it is \
-         down, or run `plimsoll leave` there"
+         down, or run `plimsoll cluster leave` there"
     )]
     Connected(NodeId),
     /// Another node has its id, and would be gone with it. It goes on as before.

@@ -214,6 +214,7 @@ async fn hold(context: &Arc<Context>, link: &Link, node: NodeId, bypassed_addres
     link.abort();
     context.roster.update_and_notify(node, |peer| {
         peer.link = None;
+        peer.disconnected_at = Instant::now();
         peer.heartbeat = None;
         peer.time = None;
         peer.condition = Condition::default();

@@ -17,6 +17,7 @@ use plimsoll_domain::skew::{ClockFilter, Moment, Offset, Skew};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::peer::v1::{Condition, HelloRefusal, Member, ROSTER_MAX, RosterEntry};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::mutex::lock;
 use crate::net::link::Link;
@@ -67,6 +68,8 @@ pub(crate) struct Peer {
     pub(crate) liveness: Liveness,
     /// The outgoing connection (`reconnecting`).
     pub(crate) link: Option<Link>,
+    /// When its last connection ended, or else when this node learned of it (`reconnecting`).
+    pub(crate) disconnected_at: Instant,
     /// How far its feed is applied here (`feed_in`).
     pub(crate) watermark: Watermark,
     /// The sequence up to which it has acknowledged this node's feed (`feed_out`).
@@ -117,6 +120,7 @@ impl Peer {
             entry,
             liveness: Liveness::Down,
             link: None,
+            disconnected_at: Instant::now(),
             watermark: Watermark::default(),
             acknowledged: 0,
             outgoing_feeds: 0,
@@ -356,7 +360,7 @@ impl Roster {
         tracing::warn!(
             peer = %node,
             "the cluster has its limit of {ROSTER_MAX} members: a new one replaced a member that was down for long. \
-             Remove dead members with `plimsoll forget`"
+             Remove dead members with `plimsoll cluster forget`"
         );
         self.changed.send_replace(());
         true

@@ -91,7 +91,7 @@ pub(crate) enum LinkError {
     Timeout(Duration),
     #[error("this node refuses to connect to it: {}", RefusedByUs(.0))]
     Unwelcome(HelloRefusal),
-    #[error("another node has its address now: if it will not come back, remove it with `plimsoll forget`")]
+    #[error("another node has its address now: if it will not come back, remove it with `plimsoll cluster forget`")]
     AnotherNode,
     #[error("it sent an unexpected answer: {0}")]
     Unexpected(&'static str),
@@ -112,8 +112,9 @@ impl fmt::Display for RefusedByUs<'_> {
             HelloRefusal::NoCommonVersion { .. } => {
                 formatter.write_str("it supports no version of the peer protocol that this node supports")
             }
-            HelloRefusal::Yourself => formatter
-                .write_str("this node has its address now: if it will not come back, remove it with `plimsoll forget`"),
+            HelloRefusal::Yourself => formatter.write_str(
+                "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
+            ),
             HelloRefusal::SameNode => {
                 formatter.write_str("another node has its id: one data directory is a copy of the other")
             }
@@ -134,15 +135,16 @@ impl fmt::Display for RefusedByPeer<'_> {
             HelloRefusal::NoCommonVersion { oldest, newest } => {
                 write!(formatter, "it supports versions {oldest} to {newest} of the peer protocol")
             }
-            HelloRefusal::Yourself => formatter
-                .write_str("this node has its address now: if it will not come back, remove it with `plimsoll forget`"),
+            HelloRefusal::Yourself => formatter.write_str(
+                "this node has its address now: if it will not come back, remove it with `plimsoll cluster forget`",
+            ),
             HelloRefusal::SameNode => {
                 formatter.write_str("another node has this node's id: one data directory is a copy of the other")
             }
             HelloRefusal::Full => write!(
                 formatter,
                 "the cluster has its limit of {ROSTER_MAX} members, and none of them is down: remove those that will \
-                 not come back with `plimsoll forget`"
+                 not come back with `plimsoll cluster forget`"
             ),
             HelloRefusal::Gone => formatter.write_str(
                 "this node left or was removed: it can rejoin only as a new node, with an empty data directory",

@@ -1,4 +1,4 @@
-//! Asks all members for their version of an artifact, for `plimsoll explain`.
+//! Asks all members for their version of an artifact, for `plimsoll artifacts explain`.
 
 use plimsoll_domain::id::{ArtifactId, NodeId, Region, TenantId};
 use plimsoll_domain::projection::Token;

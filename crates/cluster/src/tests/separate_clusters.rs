@@ -86,7 +86,11 @@ async fn a_node_with_its_own_data_does_not_join_another_cluster() {
     until("it is told that it is of another one", || lost.cluster.is_refused_by_seeds()).await;
     until("it goes on with what it has", || lost.cluster.state() == NodeState::Ready).await;
     assert_eq!(lost.cluster.id(), id);
-    assert!(lost.cluster.seed_refusal().unwrap().contains("plimsoll export"), "{:?}", lost.cluster.seed_refusal());
+    assert!(
+        lost.cluster.seed_refusal().unwrap().contains("plimsoll artifacts export"),
+        "{:?}",
+        lost.cluster.seed_refusal()
+    );
     assert!(!knows(&production[0], &lost) && !knows(&lost, &production[0]));
     converged(&production, 1).await;
 }

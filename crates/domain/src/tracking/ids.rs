@@ -8,7 +8,7 @@ use crate::timestamp::UnixNanos;
 
 const PREFIX: &str = "track-";
 
-/// What the ids of `plimsoll undelete` begin with.
+/// What the ids of `plimsoll artifacts undelete` begin with.
 pub const UNDELETE_PREFIX: &str = "undelete-";
 
 /// Enough for a reader of a history to find the commit.

@@ -29,6 +29,12 @@ pub(crate) fn render(cluster: &Cluster, text: &mut String) {
         .value(counts.links_made.get());
     counter(
         text,
+        "plimsoll_peer_probes_total",
+        "Probes of other nodes, for open pages of the console and for `plimsoll status`.",
+    )
+    .value(counts.probes_sent.get());
+    counter(
+        text,
         "plimsoll_peer_connections_failed_total",
         "Connections to other nodes that failed, and failed attempts to connect.",
     )

@@ -19,8 +19,9 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(super) async fn read(api: Api, query: Form) -> Read<Self> {
-        let nodes: NodeList = api.get(Url::new("/nodes")).await?;
+    /// `probe` is the parameter of `GET /nodes`.
+    pub(super) async fn read(api: Api, query: Form, probe: &str) -> Read<Self> {
+        let nodes: NodeList = api.get(Url::new("/nodes").with("probe", probe)).await?;
         Ok(Self { api, query, now: parse(&nodes.time), nodes })
     }
 
@@ -98,6 +99,11 @@ pub(super) fn time_of(stamp: &str) -> Option<String> {
 /// The time by which a history is sorted.
 pub(super) fn happened_at(entry: &HistoryEntry) -> Option<String> {
     entry.occurred_at.clone().or_else(|| time_of(&entry.stamp))
+}
+
+/// How long after a time of the API another one is.
+pub(super) fn between(earlier: &str, later: &str) -> Duration {
+    parse(later).since(parse(earlier))
 }
 
 /// The date of a time of the API.

@@ -69,7 +69,7 @@ impl Frame<'_> {
                     section.bar #node-gone aria-label="Connection" hidden { (self.bar(nodes)) }
                     p.said role="status" {}
                     main #main .long-regions[has_long_regions] tabindex="-1" { (self.notices()) (main) }
-                    footer { (self.footer(nodes)) }
+                    footer { (self.footer()) }
                     (PreEscaped(assets::SPRITE))
                 }
             }
@@ -144,17 +144,17 @@ impl Frame<'_> {
         html! {
             @if let Some((trouble, consequence)) = regions::node_trouble(&context.nodes) { (notice(trouble, html! { (consequence) })) }
             @if let Some(trouble) = regions::ledger_trouble(&context.nodes).filter(|_| self.view.shows_ledger()) {
-                (notice(regions::isolation(&context.nodes).as_deref().unwrap_or(trouble), regions::ledger_consequence(context)))
+                (notice(trouble, regions::ledger_consequence(context)))
             }
         }
     }
 
-    fn footer(&self, nodes: Option<&NodeList>) -> Markup {
+    fn footer(&self) -> Markup {
         html! {
-            @if let Some(nodes) = nodes {
+            @if let Some(context @ Context { nodes, .. }) = self.context {
                 p {
                     "Node " code { (format!("{:.8}", nodes.node_id)) }
-                    @if !nodes.members.is_empty() { " in " (nodes.region) ". " (regions::freshness(nodes)) }
+                    @if !nodes.members.is_empty() { " in " (nodes.region) ". " (regions::freshness(context)) }
                 }
             }
             @match self.visitor {
@@ -162,7 +162,7 @@ impl Frame<'_> {
                     "Signed in as " bdi { (name) } " " button.link { "Sign out" }
                 },
                 Visitor::Refused => form method="post" action=(links::SIGN_OUT) { button.link { "Sign out" } },
-                Visitor::Anonymous if nodes.is_some() && self.view != View::SignIn => {
+                Visitor::Anonymous if self.context.is_some() && self.view != View::SignIn => {
                     a href=(Url::new(links::SIGN_IN).with("next", self.address)) { "Sign in" }
                 },
                 Visitor::Anonymous | Visitor::Guest => {},

@@ -24,6 +24,7 @@ pub(super) const DOWNLOAD: &str = "/console/download";
 pub(super) const TRUNK: &str = "/console/trunk";
 pub(super) const BUILD: &str = "/console/build";
 pub(super) const LOG: &str = "/console/log";
+pub(super) const TRIAL: &str = "/console/trial";
 pub(super) const CLUSTER: &str = "/console/cluster";
 pub(super) const SIGN_IN: &str = "/console/sign-in";
 pub(super) const SIGN_OUT: &str = "/console/sign-out";

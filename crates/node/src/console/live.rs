@@ -15,7 +15,9 @@ use axum::response::Response;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, stream};
+use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::{Consensus, Progress as LedgerProgress};
+use plimsoll_cluster::status::Contacts;
 use plimsoll_domain::id::TenantId;
 use plimsoll_store::Progress;
 use tokio::sync::watch;
@@ -88,6 +90,8 @@ struct Follower {
     artifacts: watch::Receiver<Progress>,
     ledger: Option<watch::Receiver<LedgerProgress>>,
     histories: Vec<watch::Receiver<followed::View>>,
+    /// It keeps the probes running.
+    contacts: Option<watch::Receiver<Contacts>>,
     last: Option<Rendering>,
     _permit: Permit,
 }
@@ -119,16 +123,17 @@ impl Follower {
             (app.projections.watch_progress(), app.ledger.as_ref().map(Consensus::watch_progress));
         let repositories = visit.api.console.repositories.of(tenant);
         let histories = repositories.iter().map(|repository| repository.watch_history()).collect();
-        Self { artifacts, ledger, histories, last: None, _permit: permit, visit }
+        let contacts = app.cluster.as_ref().map(Cluster::probe);
+        Self { artifacts, ledger, histories, contacts, last: None, _permit: permit, visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
     async fn next_page(&mut self) -> String {
         loop {
             if let Some(last) = self.last {
-                self.changed().await;
-                self.pause_after(last).await;
+                self.until_due(last).await;
             }
+            self.contacts.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.artifacts.mark_unchanged();
             self.ledger.iter_mut().for_each(watch::Receiver::mark_unchanged);
             self.histories.iter_mut().for_each(watch::Receiver::mark_unchanged);
@@ -147,6 +152,21 @@ impl Follower {
             if self.last.replace(rendering).is_none_or(|last| last.digest != rendering.digest) {
                 return page_event(&page);
             }
+        }
+    }
+
+    /// A member that falls silent, or answers again, is shown at once, however busy the node is.
+    async fn until_due(&mut self, last: Rendering) {
+        let mut contacts = self.contacts.clone();
+        let contact_changed = OptionFuture::from(contacts.as_mut().map(watch::Receiver::changed));
+        let data_changed = async {
+            self.changed().await;
+            self.pause_after(last).await;
+        };
+        tokio::select! {
+            biased;
+            Some(Ok(())) = contact_changed => {}
+            () = data_changed => {}
         }
     }
 

@@ -12,11 +12,16 @@ use super::words;
 /// The commands that empty pages suggest.
 pub(super) const FIRST_POST: &str = "plimsoll set spec-login draft --title 'Log in with a passkey'";
 pub(super) const FIRST_TRACK: &str = "plimsoll track 'docs/adr/*.md'";
-pub(super) const FIRST_DIRECTIVE: &str = "echo 'People log in without a password.' | plimsoll directive put login -";
-pub(super) const FIRST_PUSH: &str = "plimsoll push site --producer ci --subject acme/web@4f1c2e9";
+pub(super) const FIRST_DIRECTIVE: &str = "echo 'People log in without a password.' | plimsoll directives put login -";
+pub(super) const FIRST_PUSH: &str = "plimsoll packages push site --producer ci --subject acme/web@4f1c2e9";
 
 pub(super) fn icon(name: &str) -> Markup {
     html! { svg.icon aria-hidden="true" { use href={ "#" (name) } {} } }
+}
+
+/// An icon in the colour `good` or `odd`, beside words that keep theirs.
+pub(super) fn tinted_icon(name: &str, colour: &str) -> Markup {
+    html! { svg class={ "icon " (colour) } aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
 /// A bar that is as long as a part is of a whole.

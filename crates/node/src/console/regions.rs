@@ -1,6 +1,7 @@
 //! The health of this node and of the ledger, and how current the data of each other region is here.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_wire::http::v1::{LedgerState, MemberState, NodeList, NodeSummary};
@@ -9,30 +10,25 @@ use plimsoll_wire::problem::Kind;
 use super::context::Context;
 use super::{links, parts, words};
 
-/// A region needs attention beyond this lag, like the alert `PlimsollMemberLag`.
-const LAG_MS_MAX: u64 = 30_000;
+/// News that comes through a relay can be three heartbeats old, plus the time on its way.
+const LAG_HEARTBEATS_MAX: u64 = 3;
+const LAG_MARGIN_MS: u64 = 2_000;
 
-/// Once contact is lost, a region with more lag than this counts as unreachable.
-const SILENCE_MS_MAX: u64 = 5_000;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The worst comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Health {
-    Current,
+    /// All its nodes are silent.
+    NoContact,
     Behind,
-    /// Some of its nodes are down.
-    Degraded,
-    /// All of its nodes are down, as seen from here.
-    CutOff,
+    PartlySilent,
+    UpToDate,
 }
 
 /// The other members in one region, which may be this node's own.
 pub(super) struct Region<'a> {
     pub(super) name: &'a str,
     pub(super) health: Health,
-    /// The greatest lag of its members; `None` if that of one is not known.
-    pub(super) lag_ms: Option<u64>,
-    down: usize,
-    nodes: usize,
+    pub(super) members: Vec<&'a NodeSummary>,
 }
 
 /// The regions by name. Members that have left do not count.
@@ -41,30 +37,57 @@ pub(super) fn of(nodes: &NodeList) -> Vec<Region<'_>> {
     for member in nodes.members.iter().filter(|member| member.state() != MemberState::Gone) {
         by_name.entry(&member.region).or_default().push(member);
     }
-    let regions = by_name.into_iter().map(|(name, members)| {
-        let down = members.iter().filter(|member| member.state == "down").count();
-        let all = members.len() + usize::from(name == nodes.region);
-        let lag_ms = members.iter().try_fold(0, |most, member| Some(most.max(member.lag_ms?)));
-        let health = match down {
-            0 if lag_ms.is_some_and(|lag| lag <= LAG_MS_MAX) => Health::Current,
-            0 => Health::Behind,
-            _ if down < all => Health::Degraded,
-            _ => Health::CutOff,
-        };
-        Region { name, health, lag_ms, down, nodes: all }
-    });
-    regions.collect()
+    by_name.into_iter().map(|(name, members)| Region::new(nodes, name, members)).collect()
 }
 
-impl Region<'_> {
-    /// `ap is cut off`.
-    pub(super) fn headline(&self) -> String {
-        let Self { name, down, nodes, .. } = self;
-        match self.health {
-            Health::Current => format!("{name} is up to date"),
-            Health::Behind => format!("{name} lags behind"),
-            Health::Degraded => format!("{name} has {down} of {nodes} nodes down"),
-            Health::CutOff => format!("{name} is cut off"),
+impl<'a> Region<'a> {
+    fn new(nodes: &NodeList, name: &'a str, members: Vec<&'a NodeSummary>) -> Self {
+        let region = Self { name, health: Health::UpToDate, members };
+        let lag_ms_max = nodes.heartbeat_ms.unwrap_or_default() * LAG_HEARTBEATS_MAX + LAG_MARGIN_MS;
+        let is_other_region = name != nodes.region;
+        let health = if region.count_silent() == region.members.len() && is_other_region {
+            Health::NoContact
+        } else if region.lag_ms().map_or(is_other_region, |lag| lag > lag_ms_max) {
+            Health::Behind
+        } else if region.count_silent() > 0 {
+            Health::PartlySilent
+        } else {
+            Health::UpToDate
+        };
+        Self { health, ..region }
+    }
+
+    pub(super) fn count_silent(&self) -> usize {
+        self.members.iter().filter(|member| member.silent_ms.is_some()).count()
+    }
+
+    /// The greatest lag of the members that are in contact; `None` if none of them has sent data yet.
+    pub(super) fn lag_ms(&self) -> Option<u64> {
+        self.members.iter().filter(|member| member.silent_ms.is_none()).filter_map(|member| member.lag_ms).max()
+    }
+
+    /// The greatest lag of all members, if each has one.
+    fn staleness_ms(&self) -> Option<u64> {
+        self.members.iter().try_fold(0, |most, member| Some(most.max(member.lag_ms?)))
+    }
+
+    /// For how long all its silent members have been silent.
+    pub(super) fn silent_ms(&self) -> u64 {
+        self.members.iter().filter_map(|member| member.silent_ms).min().unwrap_or_default()
+    }
+
+    /// `No contact with ap for 4 s`.
+    pub(super) fn headline(&self, context: &Context) -> Markup {
+        let name = html! { bdi { (self.name) } };
+        html! {
+            @match (self.health, self.lag_ms(), self.count_silent()) {
+                (Health::NoContact, ..) => (no_contact(context, &name, self.silent_ms())),
+                (Health::Behind, Some(lag), _) => { (name) " is " (words::age(Duration::from_millis(lag))) " behind" },
+                (Health::Behind, None, _) => { (name) " has sent no data yet" },
+                (Health::PartlySilent, _, 1) => { "One node in " (name) " is silent" },
+                (Health::PartlySilent, _, silent) => { (silent) " nodes in " (name) " are silent" },
+                (Health::UpToDate, ..) => { (name) " is up to date" },
+            }
         }
     }
 
@@ -72,13 +95,13 @@ impl Region<'_> {
     pub(super) fn consequence(&self, context: &Context) -> Markup {
         html! {
             @match self.health {
-                Health::CutOff => "This node cannot reach it. If it is running, it still takes transitions. ",
-                Health::Degraded => "Its other nodes go on. ",
-                Health::Behind | Health::Current => {},
+                Health::NoContact => "If it is running, it still takes statuses. ",
+                Health::PartlySilent => "Its other nodes go on. ",
+                Health::Behind | Health::UpToDate => {},
             }
-            @match self.lag_ms {
+            @match self.staleness_ms() {
                 Some(lag) => { "Its changes of the last " (context.lasting(&context.before(lag))) " may be missing here." },
-                None => "Nothing has arrived from there since this node started.",
+                None => "Some of its changes may be missing here.",
             }
         }
     }
@@ -88,37 +111,49 @@ impl Region<'_> {
         html! {
             li data-key=(self.name) {
                 span.what.odd { (parts::icon("odd")) " Region" } " "
-                (context.when(self.lag_ms.map(|lag| context.before(lag)).as_deref(), Some(self.name)))
-                div.fact { p { a href=(links::CLUSTER) { (self.headline()) } } p { (self.consequence(context)) } }
+                (context.when(self.staleness_ms().map(|lag| context.before(lag)).as_deref(), Some(self.name)))
+                div.fact { p { a href=(links::CLUSTER) { (self.headline(context)) } } p { (self.consequence(context)) } }
             }
         }
     }
 }
 
-/// `This node cannot reach eu and us`, if it is more likely to be cut off itself than all other regions are.
-pub(super) fn isolation(nodes: &NodeList) -> Option<String> {
-    let others: Vec<_> = of(nodes).into_iter().filter(|region| region.name != nodes.region).collect();
-    // A node that hears from no other is slow to declare the last one down, so silence counts too.
-    let is_silent =
-        |region: &Region<'_>| region.health == Health::CutOff || region.lag_ms.is_none_or(|lag| lag > SILENCE_MS_MAX);
-    let has_lost_contact = nodes.ledger_state() == Some(LedgerState::NoMajority)
-        || (others.len() > 1 && others.iter().any(|region| region.health == Health::CutOff));
-    let names: Vec<_> = others.iter().map(|region| region.name).collect();
-    (has_lost_contact && !others.is_empty() && others.iter().all(is_silent))
-        .then(|| format!("This node cannot reach {}", words::list(&names)))
+fn no_contact(context: &Context, with: &Markup, silent_ms: u64) -> Markup {
+    html! { "No contact with " (with) " for " (context.lasting(&context.before(silent_ms))) }
 }
 
-/// The sentence of the footer about the data of the other regions.
-pub(super) fn freshness(nodes: &NodeList) -> String {
-    let regions = of(nodes);
-    let names = |is_current: bool| {
-        let matching = regions.iter().filter(|region| (region.health == Health::Current) == is_current);
-        words::list(&matching.map(|region| region.name).collect::<Vec<_>>())
-    };
-    match (names(true), names(false)) {
-        (current, late) if current.is_empty() && late.is_empty() => String::new(),
-        (current, late) if late.is_empty() => format!("It is up to date with {current}."),
-        (_, late) => format!("It may lack changes from {late}."),
+/// `ap and us`.
+pub(super) fn names<'a>(regions: impl IntoIterator<Item = &'a Region<'a>>) -> String {
+    words::list(&regions.into_iter().map(|region| region.name).collect::<Vec<_>>())
+}
+
+/// Whether this node is more likely to be cut off itself than all other regions are. That takes two other regions.
+pub(super) fn is_isolated(nodes: &NodeList) -> bool {
+    let others: Vec<_> = of(nodes).into_iter().filter(|region| region.name != nodes.region).collect();
+    others.len() > 1 && others.iter().all(|region| region.health == Health::NoContact)
+}
+
+/// The worst that is to say about the regions; `None` if all are up to date.
+pub(super) fn headline(context: &Context) -> Option<Markup> {
+    let regions = of(&context.nodes);
+    let lost: Vec<&Region<'_>> = regions.iter().filter(|region| region.health == Health::NoContact).collect();
+    if let Some(silent_ms) = lost.iter().map(|region| region.silent_ms()).min() {
+        let with = html! { @if is_isolated(&context.nodes) { "any other region" } @else { bdi { (names(lost)) } } };
+        return Some(no_contact(context, &with, silent_ms));
+    }
+    let troubled = regions.iter().filter(|region| region.health != Health::UpToDate);
+    troubled.min_by_key(|region| region.health).map(|region| region.headline(context))
+}
+
+/// The sentence of the footer about the other regions.
+pub(super) fn freshness(context: &Context) -> Markup {
+    let regions = of(&context.nodes);
+    html! {
+        @if let Some(headline) = headline(context) {
+            a.odd href=(links::CLUSTER) { (headline) } "."
+        } @else if !regions.is_empty() {
+            "It is up to date with " (names(&regions)) "."
+        }
     }
 }
 
@@ -165,36 +200,52 @@ pub(super) fn ledger_consequence(context: &Context) -> Markup {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_region_is_as_healthy_as_its_worst_member() {
-        let members = [
-            ("ap", "down", Some(9_000)),
-            ("eu", "down", Some(9_000)),
-            ("sa", "gone", None),
-            ("us", "alive", Some(10)),
-            ("us", "suspect", Some(LAG_MS_MAX)),
-            ("za", "alive", Some(10)),
-            ("za", "alive", Some(LAG_MS_MAX + 1)),
-        ];
-        let members = members.map(|(region, state, lag_ms)| NodeSummary {
+    /// This node is in eu. Each member has a region, a lag and a silence.
+    fn nodes(members: &[(&str, Option<u64>, Option<u64>)]) -> NodeList {
+        let members = members.iter().map(|(region, lag_ms, silent_ms)| NodeSummary {
             node_id: String::new(),
-            region: region.to_owned(),
-            state: state.to_owned(),
+            region: (*region).to_owned(),
+            state: "alive".to_owned(),
             http: None,
-            lag_ms,
+            lag_ms: *lag_ms,
             last_seen: None,
+            silent_ms: *silent_ms,
         });
-        let nodes = NodeList {
+        NodeList {
             node_id: String::new(),
             region: "eu".to_owned(),
             time: String::new(),
             refusal: None,
             ledger_state: None,
             ledger_staleness_ms: None,
-            members: members.into(),
-        };
-        let headlines: Vec<String> = of(&nodes).iter().map(Region::headline).collect();
-        assert_eq!(headlines, ["ap is cut off", "eu has 1 of 2 nodes down", "us is up to date", "za lags behind"]);
-        assert_eq!(freshness(&nodes), "It may lack changes from ap, eu and za.");
+            heartbeat_ms: Some(4_000),
+            members: members.collect(),
+        }
+    }
+
+    #[test]
+    fn silence_comes_before_lag_and_the_lag_of_a_silent_node_does_not_count() {
+        let nodes = nodes(&[
+            ("ap", Some(10), Some(2_000)),
+            ("eu", Some(60_000), Some(60_000)),
+            ("sa", None, None),
+            ("us", Some(14_000), None),
+            ("us", None, None),
+            ("za", Some(10), Some(2_000)),
+            ("za", Some(14_001), None),
+        ]);
+        let healths: Vec<Health> = of(&nodes).iter().map(|region| region.health).collect();
+        assert_eq!(
+            healths,
+            [Health::NoContact, Health::PartlySilent, Health::Behind, Health::UpToDate, Health::Behind]
+        );
+    }
+
+    #[test]
+    fn a_node_takes_itself_for_cut_off_only_if_two_or_more_regions_are_silent_and_none_answers() {
+        let (silent, answering) = (|region| (region, None, Some(2_000)), |region| (region, Some(1), None));
+        assert!(is_isolated(&nodes(&[silent("ap"), silent("us"), answering("eu")])));
+        assert!(!is_isolated(&nodes(&[silent("ap")])));
+        assert!(!is_isolated(&nodes(&[silent("ap"), silent("us"), answering("us")])));
     }
 }

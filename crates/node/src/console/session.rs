@@ -57,11 +57,7 @@ pub(super) async fn sign_in(
     head: Parts,
     body: Body,
 ) -> Result<Response, ApiError> {
-    check_origin(&head.headers)?;
-    let body = timeout(FORM_TIME_MAX, to_bytes(body, FORM_BYTES_MAX)).await.ok().and_then(Result::ok);
-    let body =
-        body.ok_or_else(|| ApiError::new(Kind::BadRequest, "the form is too long, or did not arrive in time"))?;
-    let form = Form::parse(&String::from_utf8_lossy(&body));
+    let form = read_form(&head, body).await?;
     let next = form.get("next").filter(|next| is_of_console(next)).unwrap_or(links::HOME);
     let token = form.trimmed("token").unwrap_or_default();
     let refusal = match session_of(&console, token).await {
@@ -72,6 +68,15 @@ pub(super) async fn sign_in(
     let frame =
         Frame { view: View::SignIn, visitor: &Visitor::Anonymous, address: next, context: None, is_live: false };
     Ok((page.status, Html(frame.around(&page.title, &page.main))).into_response())
+}
+
+/// Reads a form that a page of this console has sent.
+pub(super) async fn read_form(head: &Parts, body: Body) -> Result<Form, ApiError> {
+    check_origin(&head.headers)?;
+    let body = timeout(FORM_TIME_MAX, to_bytes(body, FORM_BYTES_MAX)).await.ok().and_then(Result::ok);
+    let body =
+        body.ok_or_else(|| ApiError::new(Kind::BadRequest, "the form is too long, or did not arrive in time"))?;
+    Ok(Form::parse(&String::from_utf8_lossy(&body)))
 }
 
 /// The value of the cookie for a token, or the sentence with which the form refuses it.
@@ -114,7 +119,7 @@ fn bearer(secret: &[u8]) -> HeaderMap {
     HeaderMap::from_iter([(header::AUTHORIZATION, value.unwrap_or(HeaderValue::from_static("Bearer")))])
 }
 
-/// Another site must not sign a visitor in with its own token, or out.
+/// Another site must not send forms for a visitor, such as one that signs in with its own token.
 fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     // Browsers send `Sec-Fetch-Site` only over TLS and to their own machine. It comes first, as a proxy may rewrite `Host`.
     let is_own = match (headers.get("sec-fetch-site"), headers.get(header::ORIGIN)) {

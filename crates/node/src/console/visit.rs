@@ -118,7 +118,9 @@ impl Visit {
     }
 
     async fn context(&self) -> Read<Context> {
-        Context::read(self.api.clone(), self.query.clone()).await
+        // The other pages have the regions only in their footer, and must not wait for a region that is far away.
+        let probe = if matches!(self.view, View::Cluster | View::Home) { "wait" } else { "start" };
+        Context::read(self.api.clone(), self.query.clone(), probe).await
     }
 
     async fn page(&self, context: &Context) -> Page {

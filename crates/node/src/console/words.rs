@@ -40,6 +40,17 @@ pub(super) fn age(age: Duration) -> String {
     }
 }
 
+/// An upper bound in milliseconds: `0.2 s`, and coarser from ten seconds on.
+pub(super) fn lag(millis: u64) -> String {
+    let tenths = millis.div_ceil(100);
+    if tenths < 100 { format!("{}.{} s", tenths / 10, tenths % 10) } else { age(Duration::from_millis(millis)) }
+}
+
+/// As [`age`], and `40 ms` below a second.
+pub(super) fn gap(gap: Duration) -> String {
+    if gap.as_secs() == 0 { format!("{} ms", gap.as_millis()) } else { age(gap) }
+}
+
 /// `18 August 2026`.
 pub(super) fn date(time: UnixNanos) -> String {
     let (day, month, year) = day_month_year(time);

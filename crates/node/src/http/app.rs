@@ -1,7 +1,7 @@
 //! What the handlers of all products share: the two planes, access, and the limits of requests.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use http::HeaderMap;
 use plimsoll_cluster::clock::NodeClock;
@@ -22,6 +22,7 @@ use super::error::{ApiError, STORE_RETRY};
 use super::rate_limits::RateLimits;
 use super::response_memory::ResponseMemory;
 use super::scopes::Need;
+use super::trial::Trial;
 use super::turns::AllTurns;
 use crate::metrics::Metrics;
 use crate::tasks::health::{Health, Product};
@@ -77,6 +78,8 @@ pub(crate) struct RequestState {
     pub(crate) turns: AllTurns,
     /// Set by the owner of the node, if requests must name a loopback host.
     pub(crate) is_loopback_only: AtomicBool,
+    /// Set by the owner of the node, if visitors of the console may try a partition.
+    pub(crate) trial: OnceLock<Arc<dyn Trial>>,
     /// Whether the startup probe has passed.
     pub(crate) has_started: AtomicBool,
 }

@@ -54,12 +54,12 @@ impl ApiError {
     }
 
     pub(crate) fn not_projected() -> Self {
-        Self::new(Kind::NotProjected, "the artifact is not projected here")
+        Self::new(Kind::NotProjected, "this node has no artifact with that id")
     }
 
     /// The artifact is retired, and has had this version since.
     pub(crate) fn retired(version: Token) -> Self {
-        let error = Self::new(Kind::NotProjected, "the artifact is not projected here: it is retired");
+        let error = Self::new(Kind::NotProjected, "the artifact is retired");
         Self { retired_version: Some(Box::new(version)), ..error }.header(header::ETAG, entity_tag(&version.to_text()))
     }
 

@@ -325,7 +325,8 @@ impl From<SubmitError> for ApiError {
         match error {
             SubmitError::Refused(refusal) => refusal.into(),
             SubmitError::Unavailable(LedgerState::None) => {
-                let detail = "the cluster has no ledger yet: `plimsoll ledger init` forms one, once, at any node";
+                let detail =
+                    "the cluster has no ledger yet: `plimsoll cluster ledger init` forms one, once, at any node";
                 Self::new(Kind::LedgerNotFormed, detail).retry_after(OPERATOR_RETRY)
             }
             SubmitError::Unavailable(_) => Self::new(Kind::NotReady, detail).retry_after(ELECTION_RETRY),

@@ -117,7 +117,7 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
     match &app.ledger {
         Some(ledger) => match app.cluster.as_ref().and_then(|cluster| replaced_voter(cluster, ledger)) {
             Some(voter) => {
-                Some(format!("a new node has the address of the voter {voter}: run `plimsoll forget {voter}`"))
+                Some(format!("a new node has the address of the voter {voter}: run `plimsoll cluster forget {voter}`"))
             }
             None => ledger.rollout_obstacle().await,
         },

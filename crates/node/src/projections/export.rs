@@ -1,4 +1,4 @@
-//! Exports the transitions of a stopped node as files for `plimsoll import`, to move them to another cluster, engine or product.
+//! Exports the transitions of a stopped node as files for `plimsoll artifacts import`, to move them to another cluster, engine or product.
 //!
 //! An import stamps anew, in the order of its lines. So they are in the order of their stamps, whatever the order in which this node got
 //! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired transitions are left out,

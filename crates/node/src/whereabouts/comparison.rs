@@ -6,11 +6,11 @@ use plimsoll_domain::history::{Change, Changes, Difference, Direction, History, 
 use plimsoll_domain::ledger::packages::Subject;
 use plimsoll_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_store::ledger::{Ledger, LedgerError};
-use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason, StepState};
+use plimsoll_wire::http::v1::{self, ComparedChange, LeaveReason};
 
 use super::explanation::{doubt, evidence, undone_revert};
 use super::reported_merges::{LedgerMerges, with_changes};
-use super::verdict::validation;
+use super::verdict::{Validation, validation};
 use crate::packages::package_index::Source;
 use crate::repositories::all::Repositories;
 use crate::repositories::followed::Followed;
@@ -72,7 +72,7 @@ impl Comparer {
             commit: history.id(change.commit).to_string(),
             at: history.committed_at(change.commit).to_text(),
             on_default_branch: self.has_reached_default_branch(change),
-            validation: validation.map(|state| state.to_string()),
+            validation: validation.map(|validation| validation.state.to_string()),
             evidence: undone_revert(history, change.commit, [old, new])
                 .or_else(|| evidence(history, change.commit, decisive)),
             doubt: doubt(history, new).or_else(|| doubt(history, old)),
@@ -111,14 +111,14 @@ impl Comparer {
     }
 
     /// The state of a commit in the first queue that has it.
-    pub(crate) async fn validation(&self, commit: Vertex) -> Result<Option<StepState>, LedgerError> {
+    pub(super) async fn validation(&self, commit: Vertex) -> Result<Option<Validation>, LedgerError> {
         let id = self.history.id(commit);
         for queue in &self.repository.queues {
             let found = queue.read_verdicts(None, |verdicts| {
                 verdicts.state.location(&id)?.map_or(Ok(None), |at| validation(verdicts, at.position))
             });
             if let Some(found) = found.await? {
-                return Ok(Some(found.state));
+                return Ok(Some(found));
             }
         }
         Ok(None)

@@ -37,7 +37,7 @@ pub(super) async fn explain(lookup: &Lookup<'_>, text: &str) -> Result<ApiError,
         }
         (None, [_, ..]) if pull_request.is_some() => {
             "The history has no such merge. A rebase leaves no trace in git: connect the \
-             forge, or report the merge commit with `plimsoll directive report`"
+             forge, or report the merge commit with `plimsoll directives report`"
                 .to_owned()
         }
         (None, [_, ..]) => "No branch and no tag has such a commit".to_owned(),

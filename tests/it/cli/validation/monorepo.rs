@@ -17,7 +17,7 @@ fn wait_code(repository: &Project, commit: &str, project: &str) -> i32 {
 
 #[test]
 fn the_script_of_the_guide_gives_each_crate_of_a_workspace_its_verdict() {
-    let guide = fs::read_to_string(root().join("docs/guides/monorepo.md")).unwrap();
+    let guide = fs::read_to_string(root().join("docs/guides/validation.md")).unwrap();
     let script = guide.split_once("#!/bin/sh\n").unwrap().1.split_once("```").unwrap().0;
     let shop = Project::start("");
     fs::write(shop.path("web/Cargo.toml"), "[workspace]\nresolver = '3'\nmembers = ['checkout', 'search']").unwrap();

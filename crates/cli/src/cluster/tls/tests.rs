@@ -1,4 +1,4 @@
-//! `plimsoll tls` over directories.
+//! `plimsoll cluster tls` over directories.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
@@ -143,7 +143,7 @@ async fn invalid_arguments_are_refused_before_any_file_is_written() {
     for (line, reason) in [
         ("node --ca @ca --out @b --host a:7272", "\"a:7272\" is neither"),
         ("node --ca @a --out @b --host b", "ca.key"),
-        ("node --ca @nowhere --out @b --host b", "plimsoll tls ca"),
+        ("node --ca @nowhere --out @b --host b", "plimsoll cluster tls ca"),
     ] {
         let refusal = workspace.refused(line).await;
         assert!(refusal.contains(reason), "{refusal}");

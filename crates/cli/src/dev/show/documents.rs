@@ -8,6 +8,7 @@ use bytes::Bytes;
 use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef};
 use plimsoll_client::{Client, UnixNanos};
 use plimsoll_node::platform::system_time;
+use plimsoll_node::trial;
 
 use super::ARTIFACT;
 use crate::failure::Failure;
@@ -15,7 +16,7 @@ use crate::failure::Failure;
 /// An id, a title, and statuses, each with its age in hours.
 type Document = (&'static str, &'static str, &'static [(&'static str, u64)]);
 
-const DOCUMENTS: [Document; 14] = [
+const DOCUMENTS: [Document; 15] = [
     ("api/rfcs/0007-catalogue-v1", "Version 1 of the catalogue API", &[("Accepted", 19_000), ("Deprecated", 820)]),
     ("api/rfcs/0016-subscriptions", "Subscriptions for repeat orders", &[("Draft", 13_900)]),
     ("api/rfcs/0037-paperless-returns", "Returns without a printed label", &[("Draft", 1_700), ("accepted", 990)]),
@@ -45,6 +46,7 @@ const DOCUMENTS: [Document; 14] = [
     ("web/docs/adr/0021-sessions", "Keep sessions in signed cookies", &[("Proposed", 6_400), ("Accepted", 6_100)]),
     ("web/docs/adr/0027-email-design", "A design system for emails", &[("Draft", 10_400)]),
     ("web/docs/adr/0034-images", "Resize images at the edge", &[("Proposed", 140), ("Accepted.", 19)]),
+    (trial::SAMPLE_ID, trial::SAMPLE_TITLE, &[(trial::STATUSES[0], 1)]),
 ];
 
 /// The trace, in which both lines of a pull request have the time of that pull request.

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::super::nodes::Site;
-use super::{PATIENCE, Stage, together};
+use super::{PATIENCE, Stage, Tour, together};
 use crate::failure::Failure;
 
 /// The directive that the show is about.
@@ -32,6 +32,9 @@ impl Stage<'_> {
         let frozen = put(&self.sites[first], GOALS[0], Some(pull_request.clone()), version).await?;
         let revision = frozen.frozen_revision.unwrap_or_default();
 
+        if self.tour == Tour::Short {
+            return put(&self.sites[first], GOALS[1], Some(pull_request), Some(frozen.summary.version)).await.map(drop);
+        }
         self.control.kill(leader).await?;
         let killed = Instant::now();
         let changed = put(&self.sites[other], GOALS[1], Some(pull_request), Some(frozen.summary.version)).await?;

@@ -10,7 +10,7 @@ use plimsoll_client::wire::http::v1::PostTransition;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{Stage, TRACE, together};
+use super::{Stage, TRACE, Tour, together};
 use crate::failure::Failure;
 use crate::packages::{PushArguments, pull_package, push_folder};
 use crate::printer::{Format, Printer};
@@ -27,6 +27,9 @@ impl Stage<'_> {
         let arguments = PushArguments::of(&pushed, "plimsoll dev", "uber/submitqueue");
         let mut silent = Printer::new(Format::Text, io::sink(), io::sink());
         let package = push_folder(&self.sites[first].client, &arguments, &mut silent).await?.package;
+        if self.tour == Tour::Short {
+            return Ok(());
+        }
         let digest = package.manifest_digest.unwrap_or_default();
 
         self.control.kill(first).await?;

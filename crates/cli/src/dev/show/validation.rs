@@ -24,7 +24,8 @@ impl Stage<'_> {
     pub(super) async fn show_validation(&mut self) -> Result<(), Failure> {
         let Some(repository) = &self.repository else {
             let value = json!({"shows": "validation", "skipped": "git is not installed"});
-            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed."));
+            return self
+                .say_in_full_tour(&value, || format!("{TITLE} This step is skipped, because git is not installed."));
         };
         let mut lines = vec![format!("{TITLE} A worker checks out each new head, and runs its test.")];
         for (title, code_digits) in [("Log in with a code from the mail", 6), ("Shorten the login code", 4)] {
@@ -40,9 +41,10 @@ impl Stage<'_> {
         }
         let why = self.first().client.validation_why(QUEUE, None, Consistency::Latest).await;
         let why = why.map_err(Failure::request("explain the head"))?;
-        self.say(&json!({"shows": "validation", "queue": QUEUE, "last_green": last_green, "why": why}), || {
-            lines.join("\n   ")
-        })
+        self.say_in_full_tour(
+            &json!({"shows": "validation", "queue": QUEUE, "last_green": last_green, "why": why}),
+            || lines.join("\n   "),
+        )
     }
 }
 

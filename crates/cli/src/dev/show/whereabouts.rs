@@ -11,15 +11,13 @@ use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
 
 use super::validation::validate_head;
-use super::{ARTIFACT, PATIENCE, Stage, samples, together};
+use super::{ARTIFACT, PATIENCE, Stage, Tour, samples, together};
 use crate::dev::nodes::Site;
 use crate::dev::repository::{QUEUE, Repository};
 use crate::failure::Failure;
 use crate::packages::{PushArguments, push_folder};
 use crate::printer::{Format, Printer};
 use crate::whereabouts::text;
-
-const TITLE: &str = "6. Where is my change?";
 
 /// The title of the directive, and of the commit.
 const CHANGE: &str = "Bring back the six-digit login code";
@@ -29,16 +27,20 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 impl Stage<'_> {
     pub(super) async fn show_whereabouts(&mut self) -> Result<(), Failure> {
+        let title = match self.tour {
+            Tour::Short => "5. Where is my change?",
+            Tour::Full => "6. Where is my change?",
+        };
         let Some(repository) = self.repository.take() else {
             let value = json!({"shows": "where", "skipped": "git is not installed"});
-            return self.say(&value, || format!("{TITLE} This step is skipped, because git is not installed."));
+            return self.say(&value, || format!("{title} This step is skipped, because git is not installed."));
         };
         let number = repository.next_pull_request().await.context("cannot read the demo's repository")?;
         let name = format!("acme/web#{number}");
         let last = self.last().region.clone();
         open(self.first(), self.last(), number).await.context("cannot open a pull request")?;
         self.say(&json!({"shows": "where", "opened": name}), || {
-            format!("{TITLE} The fix {name} is merged and deployed while {last} is cut off again.")
+            format!("{title} The spec's fix, {name}, is merged and deployed while {last} is cut off again.")
         })?;
 
         self.last().client.set_cut(true).await.map_err(Failure::request("cut a node off"))?;
@@ -51,7 +53,7 @@ impl Stage<'_> {
         let commit =
             deliver(self.first(), &self.sites[1], &repository, number).await.context("cannot deliver the fix")?;
         let behind = self.ask_last_until(&name, Consistency::Local, |answer| answer.cut_off).await?;
-        self.say(&json!({"shows": "where", "delivered": commit, "answer": behind}), || {
+        self.say_in_full_tour(&json!({"shows": "where", "delivered": commit, "answer": behind}), || {
             let message = behind.waiting_for.as_ref().map_or("nothing", |waiting_for| &waiting_for.message);
             format!("   {last} warns that it may be out of date, and answers: waiting for {message}")
         })?;

@@ -63,7 +63,7 @@ enum Form {
 impl Form {
     fn of(head: &[u8]) -> Result<Self, String> {
         if let Some((_, name, command)) = COMPRESSED.iter().find(|(magic, ..)| head.starts_with(magic)) {
-            return Err(format!("the file is compressed ({name}): {command} FILE | plimsoll import -"));
+            return Err(format!("the file is compressed ({name}): {command} FILE | plimsoll artifacts import -"));
         }
         if head.contains(&0) {
             return Err("the file is not text, or is UTF-16 without a byte order mark: save it as UTF-8".to_owned());
@@ -81,7 +81,7 @@ impl Form {
             b'{' if is_begun(first) && !lines.next().is_some_and(is_whole) => Ok(Self::Objects),
             b'{' => Ok(Self::Lines),
             _ => Err(format!(
-                "the file is not JSON: its first line begins with {:?}. Write each transition as a JSON object, as in `plimsoll post --help`, \
+                "the file is not JSON: its first line begins with {:?}. Write each transition as a JSON object, as in `plimsoll artifacts post --help`, \
                  one a line or all in an array",
                 String::from_utf8_lossy(first).chars().take(20).collect::<String>()
             )),
@@ -242,7 +242,7 @@ mod tests {
             let refusal = read(text).unwrap_err();
             assert!(refusal.contains(word), "{refusal}");
         }
-        assert!(Form::of(b"\x1f\x8b\x08").unwrap_err().contains("gzip -dc FILE | plimsoll import -"));
+        assert!(Form::of(b"\x1f\x8b\x08").unwrap_err().contains("gzip -dc FILE | plimsoll artifacts import -"));
     }
 
     fn values() -> impl Strategy<Value = Value> {

@@ -96,7 +96,7 @@ impl<'a> Report<'a> {
         }
         let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
         let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
-        let command = format!("plimsoll delete {end_of_options}{}", words.join(" "));
+        let command = format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "));
         self.printer.remark_or(&json!({"kind": "leftovers", "artifact_ids": ids, "command": command}), || {
             let lead = "The store has templates, or former names of files that have moved. To retire them:";
             Lines::from_iter([lead.to_owned(), format!("  {command}")])
@@ -147,7 +147,7 @@ impl<'a> Report<'a> {
 
     fn difference(&mut self, Difference { artifact, in_git, cause }: &Difference) {
         let (winner, in_store) = match cause {
-            Cause::Retired => (None, "retired in the store; see plimsoll undelete".to_owned()),
+            Cause::Retired => (None, "retired in the store; see plimsoll artifacts undelete".to_owned()),
             Cause::OtherHistory(winner) => (Some(winner), format!("{:?} in the store", winner.status)),
             Cause::OtherWriter(winner) => {
                 (Some(winner), format!("{:?} in the store, by another writer ({})", winner.status, winner.id))

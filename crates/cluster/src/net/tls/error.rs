@@ -14,7 +14,7 @@ use thiserror::Error;
 pub enum TlsError {
     /// A file cannot be read; often it is not there.
     #[error(
-        "cannot read {}: {source}. A TLS directory holds ca.pem, node.pem and node.key: make one with `plimsoll tls \
+        "cannot read {}: {source}. A TLS directory holds ca.pem, node.pem and node.key: make one with `plimsoll cluster tls \
          node`", path.display()
     )]
     Read { path: PathBuf, source: io::Error },
@@ -53,7 +53,7 @@ pub enum TlsError {
     )]
     KeyMismatch { certificate: PathBuf, key: PathBuf },
     /// The node's certificate has expired.
-    #[error("the certificate in {} expired at {not_after}: make a new one with `plimsoll tls node`", path.display())]
+    #[error("the certificate in {} expired at {not_after}: make a new one with `plimsoll cluster tls node`", path.display())]
     Expired {
         path: PathBuf,
         /// Its last moment.
@@ -67,7 +67,7 @@ pub enum TlsError {
         not_before: UnixNanos,
     },
     /// The node's certificate names no host, so that no peer could tell who it is.
-    #[error("the certificate in {} names no host: make one with `plimsoll tls node --host`", path.display())]
+    #[error("the certificate in {} names no host: make one with `plimsoll cluster tls node --host`", path.display())]
     NoNames { path: PathBuf },
     /// The node's certificate is of another CA.
     #[error(
@@ -76,7 +76,7 @@ pub enum TlsError {
     )]
     ForeignCa { certificate: PathBuf, authorities: PathBuf },
     /// The node's certificate is unfit in another way: say, it is not for both servers and clients.
-    #[error("the certificate in {} cannot be used: {source}. Make one with `plimsoll tls node`", path.display())]
+    #[error("the certificate in {} cannot be used: {source}. Make one with `plimsoll cluster tls node`", path.display())]
     Unfit {
         path: PathBuf,
         /// What the check found.

@@ -79,7 +79,7 @@ pub enum IssueError {
         subject: String,
     },
     /// The CA's certificate has expired.
-    #[error("the CA's certificate expired at {not_after}: make a new CA with `plimsoll tls ca`")]
+    #[error("the CA's certificate expired at {not_after}: make a new CA with `plimsoll cluster tls ca`")]
     CaExpired {
         /// Its last moment.
         not_after: UnixNanos,

@@ -7,12 +7,13 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use plimsoll_cluster::Liveness;
+use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
 use plimsoll_cluster::consensus::QuorumRisk;
 use plimsoll_cluster::members::leaving::LeaveError;
 use plimsoll_cluster::status::{MemberStatus, NodeState};
 use plimsoll_domain::id::{NodeId, NotHex};
-use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerStatus, MemberState};
+use plimsoll_wire::http::v1::{self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState};
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
@@ -20,9 +21,44 @@ use crate::cluster::state::Overview;
 use crate::http::app::App;
 use crate::http::documented_problems::{OfCluster, OfForgetting, OfLeaving};
 use crate::http::error::{ApiError, invalid};
-use crate::http::extract::{NoQuery, Operator, any_text, parameters};
+use crate::http::extract::{NoQuery, Operator, Query, any_text, parameters};
 use crate::http::probes::trouble;
 use crate::http::response::json;
+
+parameters! {
+    pub(super) struct ProbeQuery in Query {
+        /// `start` has the node probe its members twice a second, for the next six seconds. `wait` also waits until each member has
+        /// answered, or has been silent for two seconds.
+        #[param(value_type = Option<String>, pattern = "^(start|wait)$")]
+        probe: Option<Probe> = Probe::parse,
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Probe {
+    Start,
+    Wait,
+}
+
+impl Probe {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        match text {
+            "start" => Ok(Self::Start),
+            "wait" => Ok(Self::Wait),
+            _ => Err("must be start or wait"),
+        }
+    }
+}
+
+impl ProbeQuery {
+    pub(super) async fn carry_out(self, app: &App) {
+        match (&app.cluster, self.probe) {
+            (Some(cluster), Some(Probe::Start)) => drop(cluster.probe()),
+            (Some(cluster), Some(Probe::Wait)) => cluster.probe_and_wait().await,
+            (None, _) | (_, None) => {}
+        }
+    }
+}
 
 /// Show the cluster
 ///
@@ -31,14 +67,16 @@ use crate::http::response::json;
     get,
     path = "/cluster",
     tag = "cluster",
+    params(ProbeQuery),
     responses((status = 200, description = "The node and its cluster.", body = ClusterStatus), OfCluster),
 )]
 pub(super) async fn get_cluster(
     app: App,
     State(overview): State<Arc<Overview>>,
     Operator(tenant): Operator,
-    _: NoQuery,
+    Query(probe): Query<ProbeQuery>,
 ) -> Result<Response, ApiError> {
+    probe.carry_out(&app).await;
     let mut sources = overview.reports.sources.status(app.ledger.as_ref());
     sources.retain(|source| source.tenant == tenant.as_str());
     let facts = app.projections.fingerprint()?;
@@ -54,6 +92,7 @@ pub(super) async fn get_cluster(
         cluster: app.cluster.as_ref().map(|cluster| cluster.name().to_string()),
         cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
         trouble: trouble(&app),
+        cut: app.cluster.as_ref().is_some_and(Cluster::is_cut),
         peer: here.map(|here| here.peer),
         version: overview.settings.version.clone(),
         ledger: app
@@ -70,6 +109,9 @@ pub(super) async fn get_cluster(
     Ok(json(&status))
 }
 
+/// A member that answers may relay the traffic of silent voters. The ledger then stays fresher than this.
+const RELAYED_STALENESS_MAX: Duration = Duration::from_secs(3);
+
 fn ledger_status(
     ledger: &Consensus,
     members: &[MemberStatus],
@@ -78,13 +120,14 @@ fn ledger_status(
     let status = ledger.status()?;
     let takes_part = |voter: NodeId| {
         let member = members.iter().find(|status| status.member.node == voter);
-        voter == ledger.node() || member.is_some_and(|member| member.is_connected && !member.is_out_of_ledger)
+        let is_present = |member: &MemberStatus| member.is_connected && member.silence.is_none();
+        voter == ledger.node() || member.is_some_and(|member| is_present(member) && !member.is_out_of_ledger)
     };
     let absent_voters = status.voters.iter().filter(|voter| !takes_part(**voter));
     Ok(LedgerStatus {
         id: status.id.map(|id| id.to_string()),
         other_id: status.other.map(|id| id.to_string()),
-        state: status.state.name().to_owned(),
+        state: ledger_state(ledger, members)?.to_owned(),
         leader: status.leader.map(|leader| leader.to_string()),
         voters: status.voters.iter().map(ToString::to_string).collect(),
         absent_voters: absent_voters.map(ToString::to_string).collect(),
@@ -92,6 +135,24 @@ fn ledger_status(
         github_tenants: github_tenants.to_vec(),
         digest: status.digest.to_string(),
     })
+}
+
+/// Raft takes some seconds longer than probes to notice that its quorum is gone. The state must not say `ready` beside silent voters.
+pub(super) fn ledger_state(ledger: &Consensus, members: &[MemberStatus]) -> Result<&'static str, ApiError> {
+    let state = ledger.state().name();
+    let (silent, answering): (Vec<&MemberStatus>, Vec<_>) =
+        members.iter().filter(|member| !member.is_gone).partition(|member| member.silence.is_some());
+    if silent.is_empty() || state != LedgerState::Ready.name() {
+        return Ok(state);
+    }
+    let voters = ledger.status()?.voters;
+    let silent_voters = silent.iter().filter(|member| voters.contains(&member.member.node)).count();
+    let is_fresh = ledger.staleness().is_some_and(|staleness| staleness < RELAYED_STALENESS_MAX);
+    let is_relayed = is_fresh && !answering.is_empty();
+    if silent_voters * 2 >= voters.len() && !is_relayed {
+        return Ok(LedgerState::NoMajority.name());
+    }
+    Ok(state)
 }
 
 const fn shown_state(state: NodeState) -> v1::NodeState {
@@ -120,14 +181,19 @@ pub(super) fn member(status: MemberStatus) -> ClusterMember {
         peer: status.member.peer,
         version: status.member.software,
         connected: status.is_connected,
+        silent_ms: status.silence.map(millis),
         lag_facts: status.lag_facts,
-        lag_ms: status.lag.map(|lag| u64::try_from(lag.as_millis()).unwrap_or(u64::MAX)),
+        lag_ms: status.lag.map(millis),
         clock_offset_ms: status.clock_offset.map(|skew| skew.0 / 1_000_000),
         last_seen: status.last_seen.map(|time| time.to_string()),
         facts: status.facts.map(|facts| facts.count),
         digest: status.facts.map(|facts| facts.to_string()),
         trouble: status.trouble,
     }
+}
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// How long a node that leaves waits for another member to have all that it has.

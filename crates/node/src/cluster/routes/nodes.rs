@@ -2,15 +2,17 @@
 
 use axum::response::Response;
 use http::request::Parts;
+use plimsoll_cluster::cluster::Cluster;
 use plimsoll_cluster::consensus::Consensus;
+use plimsoll_cluster::status::MemberStatus;
 use plimsoll_wire::http::v1::{ClusterMember, NodeList, NodeSummary};
 use plimsoll_wire::problem::Kind;
 
-use super::members::member;
+use super::members::{ProbeQuery, ledger_state, member, millis};
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
-use crate::http::extract::NoQuery;
+use crate::http::extract::Query;
 use crate::http::probes;
 use crate::http::response::cacheable_json;
 
@@ -22,20 +24,24 @@ use crate::http::response::cacheable_json;
     get,
     path = "/nodes",
     tag = "overview",
+    params(ProbeQuery),
     responses((status = 200, description = "This node, and the other members.", body = NodeList), OfListing),
 )]
 pub(super) async fn list_nodes(app: App, head: Parts) -> Result<Response, ApiError> {
     // Unlike a `ProjectionReader`, this is served while the node waits for its cluster.
     let caller = app.authorize_projections(&head.headers)?;
-    NoQuery::of(&head.uri)?;
-    let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, .. }| NodeSummary {
+    let Query(probe) = Query::<ProbeQuery>::of(&head.uri)?;
+    probe.carry_out(&app).await;
+    let summary = |ClusterMember { node_id, region, state, http, lag_ms, last_seen, silent_ms, .. }| NodeSummary {
         node_id,
         region,
         state,
         http: caller.has_token.then_some(http),
         lag_ms,
         last_seen,
+        silent_ms,
     };
+    let members: Vec<MemberStatus> = app.cluster.iter().flat_map(Cluster::members).collect();
     let staleness = app.ledger.as_ref().and_then(Consensus::staleness);
     Ok(cacheable_json(&NodeList {
         node_id: app.projections.identity().node.to_string(),
@@ -43,8 +49,9 @@ pub(super) async fn list_nodes(app: App, head: Parts) -> Result<Response, ApiErr
         time: app.clock.time().to_text(),
         // Such a node still accepts transitions, and its members show why they do not get them.
         refusal: probes::unready(&app).filter(|kind| *kind != Kind::UnderReplicated).map(|kind| kind.name().to_owned()),
-        ledger_state: app.ledger.as_ref().map(|ledger| ledger.state().name().to_owned()),
-        ledger_staleness_ms: staleness.and_then(|staleness| staleness.as_millis().try_into().ok()),
-        members: app.cluster.iter().flat_map(|cluster| cluster.members()).map(member).map(summary).collect(),
+        ledger_state: app.ledger.as_ref().map(|ledger| ledger_state(ledger, &members)).transpose()?.map(str::to_owned),
+        ledger_staleness_ms: staleness.map(millis),
+        heartbeat_ms: app.cluster.as_ref().map(Cluster::heartbeat_interval).map(millis),
+        members: members.into_iter().map(member).map(summary).collect(),
     }))
 }

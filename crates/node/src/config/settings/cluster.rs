@@ -91,7 +91,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
         key: "tls",
         value: "DIR",
         default: "",
-        meaning: "The folder with `ca.pem`, `node.pem` and `node.key` for TLS between nodes. `plimsoll tls` creates these files. Nodes \
+        meaning: "The folder with `ca.pem`, `node.pem` and `node.key` for TLS between nodes. `plimsoll cluster tls` creates these files. Nodes \
                   authenticate each other with them (mutual TLS). Renewed files are loaded while the node runs.",
         has_flag: true,
         set: |config, text| path(text).map(|path| config.tls = Some(path)),

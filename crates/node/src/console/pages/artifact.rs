@@ -137,9 +137,9 @@ fn retired(context: &Context, retirement: &Retirement, history: &HistoryPage) ->
 /// The command is pasted into a shell, so the id is one word whatever it contains, and never an option.
 fn undelete(id: &str) -> String {
     if id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) && !id.starts_with('-') {
-        return format!("plimsoll undelete {id}");
+        return format!("plimsoll artifacts undelete {id}");
     }
-    format!("plimsoll undelete -- '{}'", id.replace('\'', r"'\''"))
+    format!("plimsoll artifacts undelete -- '{}'", id.replace('\'', r"'\''"))
 }
 
 /// Pending ones first, and then the newest.

@@ -72,17 +72,16 @@ pub(super) fn doubt(deployment: &Deployment) -> Markup {
     }
 }
 
-/// `2 changes wait, 1 leaves`.
+/// `The next deployment adds 2 changes and removes 1`.
 pub(super) fn summary(RolloutGap { to, arrives, leaves }: &RolloutGap) -> Markup {
-    let ending = |count: u64| if count == 1 { "s" } else { "" };
     html! {
         @match (*arrives, *leaves) {
             (0, 0) if to.kind() == SideKind::Green => "Has all that is green",
             (0, 0) => { "Same as " bdi { (to.name) } },
-            (0, leaves) => { (words::count(leaves, "change")) " would leave" },
+            (0, leaves) => { "The next deployment removes " (words::count(leaves, "change")) },
             (arrives, leaves) => {
-                (words::count(arrives, "change")) " wait" (ending(arrives))
-                @if leaves > 0 { ", " (words::number(leaves)) " leave" (ending(leaves)) }
+                "The next deployment adds " (words::count(arrives, "change"))
+                @if leaves > 0 { " and removes " (words::number(leaves)) }
             },
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn section(comparison: &DirectiveComparison) -> Markup {
                 }
             }
             @if lines.count() > LINES_MAX {
-                p.soft { "These are the first " (words::count(LINES_MAX, "line")) ". " code { "plimsoll directive diff" } " shows all." }
+                p.soft { "These are the first " (words::count(LINES_MAX, "line")) ". " code { "plimsoll directives diff" } " shows all." }
             }
         }
     }

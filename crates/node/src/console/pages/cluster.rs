@@ -1,10 +1,14 @@
-//! The regions, which every reader sees, and the nodes, which need the scope `admin`.
+//! The cluster as this node sees it: a headline, a picture of the regions, what works, and the nodes.
 
-use std::time::Duration;
+mod map;
+mod nodes;
+mod trial;
+mod works;
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{ClusterMember, ClusterStatus, LedgerState, MemberState, NodeState};
+use plimsoll_wire::http::v1::ClusterStatus;
 
+use self::works::Ledger;
 use crate::console::api::Read;
 use crate::console::context::Context;
 use crate::console::links::{self, Url};
@@ -18,42 +22,23 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         status => Some(status?),
     };
     let regions = regions::of(&context.nodes);
-    let troubles: Vec<String> =
-        regions.iter().filter(|region| region.health != Health::Current).map(Region::headline).collect();
-    let trouble = status.as_ref().and_then(|status| status.trouble.as_deref());
+    let ledger = Ledger::of(context, status.as_ref());
     let main = html! {
         header.head {
-            h1 { "Cluster" }
-            p.lead {
-                @if regions.is_empty() {
-                    "This node is alone. It is a complete store; to add regions, start more nodes with " code { "--seed" } "."
-                } @else if let Some(isolation) = regions::isolation(&context.nodes) {
-                    (isolation) "."
-                } @else if troubles.is_empty() {
-                    "All regions are up to date."
-                } @else {
-                    (troubles.join(". ")) "."
-                }
-            }
+            p.soft { "Cluster, as this node in " (context.nodes.region) " sees it" }
+            (headline(context, &regions))
+            p.lead { (lead(context, &regions, ledger.as_ref())) }
+            @if let Some(trouble) = status.as_ref().and_then(|status| status.trouble.as_ref()) { p.odd { (words::sentence(trouble)) } }
         }
-        ol.rows {
-            li #this-node {
-                h2.what { (context.nodes.region) } " " span.when { "now" }
-                div.fact {
-                    @match regions::node_trouble(&context.nodes) {
-                        Some((trouble, consequence)) => { p.odd { b { (trouble) } } p { (consequence) } },
-                        None => p { "This node." },
-                    }
-                    @if let Some(trouble) = trouble { p.odd { (words::sentence(trouble)) } }
-                }
-            }
-            @for region in &regions { (region_row(context, region)) }
-            (ledger_row(context, status.as_ref()))
+        (map::figure(context, &regions, ledger.as_ref().and_then(|ledger| ledger.leader)))
+        (trial::panel(context).await)
+        @if !regions.is_empty() || ledger.as_ref().is_some_and(|ledger| ledger.trouble.is_some()) {
+            (works::section(context, &regions, ledger.as_ref()))
         }
         section {
             h2 { "Nodes" }
             @match &status {
-                Some(status) => (table(status)),
+                Some(status) => (nodes::table(status)),
                 None => p.nothing {
                     "This list needs a token with the scope " code { "admin" } ". "
                     a href=(Url::new(links::SIGN_IN).with("next", links::CLUSTER)) { "Sign in with such a token" }
@@ -64,84 +49,19 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     Ok(Page::new("Cluster", main))
 }
 
-fn region_row(context: &Context, region: &Region<'_>) -> Markup {
-    let is_unreachable = region.name != context.nodes.region && regions::isolation(&context.nodes).is_some();
-    let is_current = region.health == Health::Current && !is_unreachable;
-    let headline = if is_unreachable { "Not reachable from here".to_owned() } else { region.headline() };
+fn headline(context: &Context, regions: &[Region<'_>]) -> Markup {
+    let own_trouble = regions::node_trouble(&context.nodes).map(|(trouble, _)| html! { (trouble) });
     html! {
-        li data-key=(region.name) {
-            h2.what.odd[!is_current] { @if !is_current { (parts::icon("odd")) " " } (region.name) } " "
-            @if let Some(lag) = region.lag_ms { span.when { @if is_current { "within " (duration(lag)) } @else { (duration(lag)) " behind" } } }
-            div.fact {
-                @if is_current { p { "Up to date." } } @else { p { b { (headline) } } p { (region.consequence(context)) } }
-            }
-        }
-    }
-}
-
-fn ledger_row(context: &Context, status: Option<&ClusterStatus>) -> Markup {
-    let trouble = regions::ledger_trouble(&context.nodes);
-    let is_isolated = regions::isolation(&context.nodes).is_some();
-    let is_lost =
-        |member: &ClusterMember| !is_reached(member) || (is_isolated && member.region != context.nodes.region);
-    let votes = status.and_then(|status| {
-        let voters = &status.ledger.as_ref()?.voters;
-        let is_down =
-            |voter: &&String| status.members.iter().any(|member| member.node_id == **voter && is_lost(member));
-        Some((voters.len() - voters.iter().filter(is_down).count(), voters.len()))
-    });
-    html! {
-        li #ledger {
-            h2.what.odd[trouble.is_some()] { @if trouble.is_some() { (parts::icon("odd")) " " } "Ledger" }
-            div.fact {
-                @if let Some(trouble) = trouble {
-                    p { b { (trouble) } }
-                    p { (regions::ledger_consequence(context)) }
-                } @else if context.nodes.ledger_state() == Some(LedgerState::None) {
-                    p { "This cluster has no ledger. Run " code { "plimsoll ledger init" } "." }
-                } @else {
-                    p { "It has a quorum, so directives, packages, the trunk and environments can be changed." }
-                }
-                @if let Some((reached, voters @ 2..)) = votes { p.soft { (reached) " of " (voters) " voters are reachable from here." } }
-            }
-        }
-    }
-}
-
-fn is_reached(member: &ClusterMember) -> bool {
-    matches!(member.state(), MemberState::Alive | MemberState::Suspect)
-}
-
-fn table(status: &ClusterStatus) -> Markup {
-    let leader = status.ledger.as_ref().and_then(|ledger| ledger.leader.as_ref());
-    let node = |id: &String, region: &str| html! { th scope="row" { code { (format!("{id:.8}")) } } td { (region) } };
-    let leads = |id: &String| if leader == Some(id) { ", leads" } else { "" };
-    html! {
-        div.wide tabindex="0" role="region" aria-label="Nodes" {
-            table.stacks {
-                thead {
-                    tr {
-                        @for name in ["Node", "Region", "State"] { th scope="col" { (name) } }
-                        @for name in ["Lag at most", "Clock", "Changes"] { th.number scope="col" { (name) } }
-                        @for name in ["Address", "Version"] { th scope="col" { (name) } }
-                    }
-                }
-                tbody {
-                    tr {
-                        (node(&status.node_id, &status.region))
-                        td.odd[status.state() != NodeState::Ready] { (status.state.replace('_', " ")) (leads(&status.node_id)) }
-                        td {} td {} td.number data-label="Changes" { (words::number(status.facts)) }
-                        td.soft data-label="Address" { "this node" } td data-label="Version" { (status.version) }
-                    }
-                    @for member in &status.members {
-                        tr data-key=(member.node_id) {
-                            (node(&member.node_id, &member.region))
-                            td.odd[matches!(member.state(), MemberState::Suspect | MemberState::Down)] title=[&member.trouble] { (member.state) (leads(&member.node_id)) }
-                            td.number data-label="Lag at most" { (member.lag_ms.map_or_else(|| "unknown".to_owned(), duration)) }
-                            td.number data-label="Clock" { @if let Some(offset) = member.clock_offset_ms { (offset) " ms" } }
-                            td.number data-label="Changes" { (member.facts.filter(|_| is_reached(member)).map_or_else(|| "unknown".to_owned(), words::number)) }
-                            td data-label="Address" { (member.http) } td data-label="Version" { (member.version) }
-                        }
+        h1.health {
+            @if let Some(trouble) = own_trouble.or_else(|| regions::headline(context)) {
+                (parts::tinted_icon("odd", "odd")) span { (trouble) }
+            } @else {
+                (parts::tinted_icon("green", "good"))
+                span {
+                    @match regions {
+                        [] => "This is the only node",
+                        [only] if only.name == context.nodes.region => "In contact with all nodes",
+                        _ => "In contact with all regions",
                     }
                 }
             }
@@ -149,11 +69,42 @@ fn table(status: &ClusterStatus) -> Markup {
     }
 }
 
-/// `0.2 s`, and coarser from ten seconds on.
-fn duration(millis: u64) -> String {
-    if millis < 10_000 {
-        format!("{}.{} s", millis / 1_000, millis % 1_000 / 100)
-    } else {
-        words::age(Duration::from_millis(millis))
+fn lead(context: &Context, regions: &[Region<'_>], ledger: Option<&Ledger<'_>>) -> Markup {
+    if let Some((_, consequence)) = regions::node_trouble(&context.nodes) {
+        return html! { (consequence) };
+    }
+    let mut troubled: Vec<&Region<'_>> = regions.iter().filter(|region| region.health != Health::UpToDate).collect();
+    troubled.sort_by_key(|region| region.health);
+    let Some(worst) = troubled.first() else { return calm_lead(regions) };
+    let lost = troubled.iter().take_while(|region| region.health == Health::NoContact).count();
+    let is_read_only = ledger.is_some_and(|ledger| ledger.trouble.is_some());
+    // The headline has all regions without contact, or else the worst.
+    let further = &troubled[lost.max(1)..];
+    html! {
+        @if regions::is_isolated(&context.nodes) {
+            bdi { (context.nodes.region) } " is probably cut off. It still takes statuses, and they merge when contact is back."
+        } @else {
+            @if ledger.is_some() && !is_read_only { "Statuses and the ledger still work here. " } @else { "Statuses still work here. " }
+            @match lost {
+                0 => (worst.consequence(context)),
+                1 => { "If " bdi { (worst.name) } " is running, it takes statuses too, and both sides merge when contact is back." },
+                _ => "If those regions are running, they take statuses too, and all merge when contact is back.",
+            }
+        }
+        @if is_read_only { " The ledger is read-only here." }
+        @for region in further { " " (region.headline(context)) "." }
+    }
+}
+
+fn calm_lead(regions: &[Region<'_>]) -> Markup {
+    html! {
+        @match regions.iter().filter_map(Region::lag_ms).max() {
+            None if !regions.is_empty() => "The other nodes have just joined, and have sent no data yet.",
+            None => { "It is a complete store. To add regions, start more nodes with " code { "--seed" } "." },
+            Some(lag) => {
+                "This node has every change that " bdi { (regions::names(regions)) } " had " (words::lag(lag)) " ago. "
+                "Each region holds all statuses, and takes new ones even if it is cut off."
+            },
+        }
     }
 }

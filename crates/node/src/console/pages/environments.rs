@@ -118,7 +118,7 @@ impl Matrix<'_> {
                 Some(place) => {
                     @let is_cut = self.rows.len() == ROWS && place + 1 == kept.len();
                     "The oldest change "
-                    @if is_cut { "in this list" } @else if self.columns.len() == 1 { "that is not running" } @else { "that is not everywhere" }
+                    @if is_cut { "in this list" } @else if self.columns.len() == 1 { "that is not running" } @else { "not yet fully deployed" }
                     " was merged " (context.lasting(&kept[place].at)) " ago. It waits for "
                     bdi { (words::list(&lacking(kept[place]))) } "."
                 },
@@ -153,7 +153,10 @@ impl Matrix<'_> {
                                     }
                                     td.when { (context.ago(&change.at)) }
                                     @if has_verdicts {
-                                        td.state-of { @if let Some(state) = change.validation() { (parts::verdict(steps::badge(state))) } }
+                                        td.state-of {
+                                            @if let Some(state) = change.validation() { (parts::verdict(steps::badge(state))) }
+                                            @if let Some(commit) = &change.green_since { " " span.soft { "since " code { (format!("{commit:.7}")) } } }
+                                        }
                                     }
                                     @for (environment, tip) in self.columns.iter().zip(&tips) {
                                         @match presence(change, environment) {

@@ -1,7 +1,7 @@
 //! The first page: the search field, the environments, what needs attention, and what has happened lately.
 
 use futures_util::join;
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 use plimsoll_wire::http::v1::{
     ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState, Repository, RepositoryPage, RepositoryState,
     RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
@@ -133,7 +133,7 @@ async fn attention(context: &Context) -> Markup {
 /// A node that is cut off says so in one row, in place of one for each region and one for the ledger.
 fn cluster_troubles(context: &Context) -> Vec<Markup> {
     let nodes = &context.nodes;
-    let row = |what: &str, trouble: &str, consequence: Markup| {
+    let row = |what: &str, trouble: &dyn Render, consequence: Markup| {
         html! {
             li data-key=(what) {
                 span.what.odd { (parts::icon("odd")) " " (what) }
@@ -142,18 +142,20 @@ fn cluster_troubles(context: &Context) -> Vec<Markup> {
         }
     };
     let mut rows = Vec::from_iter(
-        regions::node_trouble(nodes).map(|(trouble, consequence)| row("Node", trouble, html! { (consequence) })),
+        regions::node_trouble(nodes).map(|(trouble, consequence)| row("Node", &trouble, html! { (consequence) })),
     );
     let ledger = regions::ledger_trouble(nodes);
-    if let Some(isolation) = regions::isolation(nodes) {
+    if regions::is_isolated(nodes)
+        && let Some(isolation) = regions::headline(context)
+    {
         let consequence = html! {
             "It answers from its own data. "
             @if ledger.is_some() { (regions::ledger_consequence(context)) } @else { "Their latest changes may be missing here." }
         };
         rows.push(row("Cut off", &isolation, consequence));
     } else {
-        rows.extend(ledger.map(|trouble| row("Ledger", trouble, regions::ledger_consequence(context))));
-        let troubled = regions::of(nodes).into_iter().filter(|region| region.health != Health::Current);
+        rows.extend(ledger.map(|trouble| row("Ledger", &trouble, regions::ledger_consequence(context))));
+        let troubled = regions::of(nodes).into_iter().filter(|region| region.health != Health::UpToDate);
         rows.extend(troubled.map(|region| region.attention(context)));
     }
     rows

@@ -65,7 +65,7 @@ fn ways_to_get(package: &Package, digest: &str) -> Markup {
     let name = &package.name;
     let folder = if name.bytes().all(is_plain) && !name.starts_with(['-', '.']) { name } else { &package.id };
     html! {
-        li { h2.what { "Pull it" } p.fact.command { (parts::command(&format!("plimsoll pull {digest} {folder}"), "the command")) } }
+        li { h2.what { "Pull it" } p.fact.command { (parts::command(&format!("plimsoll packages pull {digest} {folder}"), "the command")) } }
         li {
             h2.what { "Download it" }
             p.fact { (parts::link(&Url::new(links::DOWNLOAD).with("package", &package.id), &format!("{name}.tar"))) }

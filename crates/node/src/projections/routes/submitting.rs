@@ -140,7 +140,7 @@ fn check_unknown_everywhere(asked: &Asked) -> Result<(), ApiError> {
     let silent: Vec<String> = asked.silent.iter().map(ToString::to_string).collect();
     Err(unverifiable(format!(
         "this node does not know the ref, and cannot ask these members: {}. If one of them will not come back, \
-         remove it with `plimsoll forget`",
+         remove it with `plimsoll cluster forget`",
         silent.join(", ")
     )))
 }

@@ -7,7 +7,7 @@ use axum::response::Response;
 use plimsoll_domain::history::{Change, Presence, Vertex};
 use plimsoll_domain::ledger::environments::Objections;
 use plimsoll_store::ledger::LedgerError;
-use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence};
+use plimsoll_wire::http::v1::{RolloutChange, RolloutChangeList, RolloutPresence, StepState};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
@@ -22,6 +22,7 @@ use crate::whereabouts::comparison::Comparer;
 use crate::whereabouts::explanation::{doubt, evidence, objection};
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
+use crate::whereabouts::verdict::Validation;
 
 /// Titles have no index, so a search reads this many changes of each repository.
 const SEARCHED_MAX: usize = 2_000;
@@ -122,13 +123,17 @@ async fn describe(
         })
     });
     let at_head = containment.at(trunk.head);
+    let is_green_later = |validation: &Validation| {
+        validation.state == StepState::Green && validation.commit != history.id(change.commit)
+    };
     Ok(RolloutChange {
         of: comparer.name_of(change),
         label: change.number.map_or_else(|| history.id(change.commit).short().to_owned(), |number| number.to_string()),
         title,
         branch: trunk.name.to_owned(),
         at: history.committed_at(change.commit).to_text(),
-        validation: validation.map(|state| state.to_string()),
+        validation: validation.as_ref().map(|validation| validation.state.to_string()),
+        green_since: validation.filter(is_green_later).map(|validation| validation.commit.to_string()),
         revert: evidence(history, change.commit, at_head).filter(|_| at_head.presence == Presence::Reverted),
         running: running.collect(),
     })

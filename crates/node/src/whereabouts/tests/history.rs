@@ -260,7 +260,12 @@ impl History {
             }],
             ..Draft::default()
         };
-        let post = Post { submission: Submission::parse(draft).unwrap(), expectation: Expectation::Any, author: None, members_know_titles: true };
+        let post = Post {
+            submission: Submission::parse(draft).unwrap(),
+            expectation: Expectation::Any,
+            author: None,
+            members_know_titles: true,
+        };
         drop(self.projections.submit(&self.tenant, post).await);
     }
 

@@ -274,7 +274,7 @@ impl Group<'_> {
             tracing::warn!(
                 %tenant,
                 artifact = artifact.as_str(),
-                "two nodes accepted conflicting writes: `plimsoll explain` shows which one was lost"
+                "two nodes accepted conflicting writes: `plimsoll artifacts explain` shows which one was lost"
             );
         }
         self.state.shared.conflicts.add(disputes, reuses);

@@ -30,6 +30,9 @@ pub struct ClusterStatus {
     /// A problem between this node and the others, in words, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// Present if this node of `plimsoll dev` is cut off from the others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cut: bool,
     /// Its address for other nodes; `null` for a single node.
     #[schema(required = true)]
     pub peer: Option<String>,
@@ -98,6 +101,10 @@ pub struct ClusterMember {
     pub version: String,
     /// Whether this node is connected to it.
     pub connected: bool,
+    /// For how many milliseconds it has not answered. Absent below two seconds. Without `probe`, it appears only once the connection is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub silent_ms: Option<u64>,
     /// The number of its changes that have not arrived here yet; `null` if it has not reported how many it has.
     #[schema(required = true)]
     pub lag_facts: Option<u64>,

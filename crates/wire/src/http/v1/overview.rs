@@ -27,6 +27,10 @@ pub struct NodeList {
     /// Changes of the ledger that are older than this many milliseconds are here; `null` if the node cannot tell.
     #[schema(required = true)]
     pub ledger_staleness_ms: Option<u64>,
+    /// The time between two heartbeats, in milliseconds. The lag of a healthy member is up to three times this. Absent for a single node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub heartbeat_ms: Option<u64>,
     /// The other members.
     pub members: Vec<NodeSummary>,
 }
@@ -50,6 +54,10 @@ pub struct NodeSummary {
     /// The time of its last message; `null` if there was none since the start.
     #[schema(required = true, format = DateTime)]
     pub last_seen: Option<String>,
+    /// For how many milliseconds it has not answered. Absent below two seconds. Without `probe`, it appears only once the connection is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub silent_ms: Option<u64>,
 }
 
 /// The latest changes of a tenant.

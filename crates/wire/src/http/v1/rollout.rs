@@ -78,6 +78,10 @@ pub struct RolloutChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<StepState>)]
     pub validation: Option<String>,
+    /// The first green commit that contains it, if that is a later one than its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub green_since: Option<String>,
     /// The commit that has reverted it on the branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revert: Option<Evidence>,

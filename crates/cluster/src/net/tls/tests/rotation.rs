@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn nodes_of_two_cas_connect_while_both_cas_are_trusted() {
-    // The same name for both, as two runs of `plimsoll tls ca` give it.
+    // The same name for both, as two runs of `plimsoll cluster tls ca` give it.
     let (time, old, new) = (Time::new(), ca("ca"), ca("ca"));
     let a = Peer::with(&[&old, &new], &node_of(&old, "a", 100, time.now()), &time);
     let b = Peer::with(&[&old, &new], &node_of(&new, "b", 100, time.now()), &time);

@@ -1,0 +1,209 @@
+//! Cuts a region of the demo off, and reconnects it: for `plimsoll dev cut` and `heal`, and for the panel in the console.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use plimsoll_client::wire::http::v1::{ClusterStatus, HistoryEntry, MemberState, NewTransition};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Client, PageQuery, PostOptions, RetryPolicy};
+use plimsoll_node::trial::{Action, SAMPLE_ID, Side, Trial};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::nodes::{CLUSTER, SECRET};
+use crate::failure::Failure;
+use crate::options::Global;
+use crate::printer::{Lines, Printer};
+
+/// How long a change may take to reach all nodes. It takes some milliseconds, and up to three seconds after a long cut.
+const SETTLING_TIME_MAX: Duration = Duration::from_secs(10);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Enough for the panel to find the last write of each side.
+const HISTORY_ITEMS: u32 = 50;
+
+pub(super) async fn cut(global: &Global, name: &str, printer: &mut Printer) -> Result<(), Failure> {
+    let regions = Regions::discover(global).await?;
+    let Region { name, url, .. } = regions.cut(name).await?;
+    printer.answer(&json!({"region": name, "url": url, "cut": true}), || {
+        Lines::of(&format!(
+            "{name} is cut off. Its node still answers at {url}\nTo reconnect it, run: plimsoll dev heal"
+        ))
+    })
+}
+
+pub(super) async fn heal(global: &Global, printer: &mut Printer) -> Result<(), Failure> {
+    let is_equal = Regions::discover(global).await?.heal().await?;
+    printer.answer(&json!({"cut": false, "equal": is_equal}), || match is_equal {
+        true => "All regions are connected, and have the same data.",
+        false => "No region is cut off. For what is still on its way, see: plimsoll status",
+    })
+}
+
+/// The nodes of the demo, each in a region of its own.
+pub(super) struct Regions {
+    all: Vec<Region>,
+    /// The region that the panel has last seen cut off, until a status is set after the cut.
+    last_cut: Mutex<Option<String>>,
+}
+
+struct Region {
+    name: String,
+    url: String,
+    client: Client,
+}
+
+impl Regions {
+    /// From pairs of a region and its URL.
+    pub(super) fn at(urls: impl IntoIterator<Item = (String, String)>) -> Result<Self, Failure> {
+        let mut regions = Vec::new();
+        for (name, url) in urls {
+            regions.push(Region { name, client: client_of(&url)?, url });
+        }
+        Ok(Self { all: regions, last_cut: Mutex::default() })
+    }
+
+    /// Asks the node in `--url` for the others.
+    async fn discover(global: &Global) -> Result<Self, Failure> {
+        let url = global.url.first().context("there is no URL")?;
+        let no_demo = |why: String| Failure::Config {
+            detail: format!(
+                "no demo with several nodes runs at {url}: {why}\n  Start one with `plimsoll dev`, or give its --url."
+            ),
+        };
+        let status = match client_of(url)?.cluster().await {
+            Ok(status) if status.cluster.as_deref() == Some(CLUSTER) => status,
+            Ok(_) => return Err(no_demo("that node runs alone, or in another cluster".to_owned())),
+            Err(error) => return Err(no_demo(error.to_string())),
+        };
+        let others = status.members.into_iter().filter(|member| member.state() != MemberState::Gone);
+        let others = others.map(|member| (member.region, format!("http://{}", member.http)));
+        Self::at(others.chain([(status.region, url.clone())]))
+    }
+
+    fn find(&self, name: &str) -> Result<&Region, Failure> {
+        self.all.iter().find(|region| region.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+            let mut names: Vec<&str> = self.all.iter().map(|region| region.name.as_str()).collect();
+            names.sort_unstable();
+            Failure::Missing { detail: format!("the demo has no region {name:?}: choose one of {}", names.join(", ")) }
+        })
+    }
+
+    /// Returns when no connection to the region is left, so that no later write slips through.
+    async fn cut(&self, name: &str) -> Result<&Region, Failure> {
+        let cut = self.find(name)?;
+        cut.set_cut(true).await?;
+        for other in self.all.iter().filter(|other| other.name != cut.name) {
+            other.set_cut(false).await?;
+        }
+        self.settle(are_linked_as_ordered).await?;
+        Ok(cut)
+    }
+
+    /// Returns whether all nodes have the same data by then.
+    async fn heal(&self) -> Result<bool, Failure> {
+        for region in &self.all {
+            region.set_cut(false).await?;
+        }
+        self.settle(|nodes| are_linked_as_ordered(nodes) && are_equal(nodes)).await
+    }
+
+    async fn set_status(&self, name: &str, status: &str) -> Result<(), Failure> {
+        let id = format!("trial-{:016x}", getrandom::u64().ok().context("the system has no random numbers")?);
+        let transition = NewTransition::new(SAMPLE_ID, id, status);
+        let posted = self.find(name)?.client.post(&transition, &PostOptions::default()).await;
+        posted.map_err(Failure::request(format!("set the status in {name}")))?;
+        // While a cut lasts, the next look at the sides notes it again.
+        *self.last_cut.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        self.settle(are_equal).await.map(drop)
+    }
+
+    async fn read_sides(&self) -> Result<Vec<Side>, Failure> {
+        let mut sides = try_join_all(self.all.iter().map(Region::side)).await?;
+        let mut last_cut = self.last_cut.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cut) = sides.iter().find(|side| side.is_cut) {
+            *last_cut = Some(cut.region.clone());
+        }
+        for side in &mut sides {
+            side.was_cut = last_cut.as_ref() == Some(&side.region);
+        }
+        Ok(sides)
+    }
+
+    /// Returns `false` if the time runs out, as while somebody else keeps writing.
+    async fn settle(&self, is_settled: impl Fn(&[ClusterStatus]) -> bool) -> Result<bool, Failure> {
+        let begun = Instant::now();
+        while begun.elapsed() < SETTLING_TIME_MAX {
+            if is_settled(&try_join_all(self.all.iter().map(Region::status)).await?) {
+                return Ok(true);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(false)
+    }
+}
+
+/// Whether two nodes are connected exactly if neither is cut off.
+fn are_linked_as_ordered(nodes: &[ClusterStatus]) -> bool {
+    let is_as_ordered = |node: &ClusterStatus, other: &ClusterStatus| {
+        let member = node.members.iter().find(|member| member.node_id == other.node_id);
+        member.is_none_or(|member| member.connected != (node.cut || other.cut))
+    };
+    nodes.iter().all(|node| nodes.iter().all(|other| is_as_ordered(node, other)))
+}
+
+/// Whether the nodes that are not cut off have the same data.
+fn are_equal(nodes: &[ClusterStatus]) -> bool {
+    let digests: Vec<&str> = nodes.iter().filter(|node| !node.cut).map(|node| node.digest.as_str()).collect();
+    digests.windows(2).all(|pair| pair[0] == pair[1])
+}
+
+impl Region {
+    async fn status(&self) -> Result<ClusterStatus, Failure> {
+        self.client.cluster().await.map_err(Failure::request(format!("read the state of {}", self.name)))
+    }
+
+    async fn set_cut(&self, is_cut: bool) -> Result<(), Failure> {
+        let tried = if is_cut { format!("cut {} off", self.name) } else { format!("reconnect {}", self.name) };
+        self.client.set_cut(is_cut).await.map_err(Failure::request(tried))
+    }
+
+    async fn side(&self) -> Result<Side, Failure> {
+        let is_cut = self.status().await?.cut;
+        Ok(Side { region: self.name.clone(), is_cut, was_cut: false, history: self.history().await? })
+    }
+
+    async fn history(&self) -> Result<Vec<HistoryEntry>, Failure> {
+        match self.client.history(SAMPLE_ID, &PageQuery { limit: Some(HISTORY_ITEMS), page: None }).await {
+            Ok(page) => Ok(page.items),
+            Err(error) if error.kind() == Some(Kind::NotProjected) => Ok(Vec::new()),
+            Err(error) => Err(Failure::request(format!("read the sample spec in {}", self.name))(error)),
+        }
+    }
+}
+
+impl Trial for Regions {
+    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, String>> {
+        self.read_sides().map_err(|failure| failure.summary()).boxed()
+    }
+
+    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), String>> {
+        let acting = async move {
+            match action {
+                Action::Cut(region) => self.cut(&region).await.map(drop),
+                Action::Reconnect => self.heal().await.map(drop),
+                Action::Set { region, status } => self.set_status(&region, status).await,
+            }
+        };
+        acting.map_err(|failure| failure.summary()).boxed()
+    }
+}
+
+/// With the demo's public token, so that the user's own token cannot cut anything else off.
+fn client_of(url: &str) -> Result<Client, Failure> {
+    Ok(Client::builder(url).token(SECRET).retry(RetryPolicy::never()).build()?)
+}

@@ -1,0 +1,51 @@
+//! *Try a partition*: a panel on the console's page of the cluster, for a program that runs all nodes of a cluster itself.
+
+use futures_util::future::BoxFuture;
+use plimsoll_wire::http::v1::HistoryEntry;
+
+/// The id of the spec that the panel reads and writes.
+pub const SAMPLE_ID: &str = "web/specs/gift-wrapping";
+
+/// Its title.
+pub const SAMPLE_TITLE: &str = "Gift wrapping";
+
+/// The statuses that the panel offers. The spec begins with the first.
+pub const STATUSES: [&str; 3] = ["Draft", "Accepted", "Rejected"];
+
+/// Reaches every node of the cluster at its HTTP port, which a cut leaves open. Errors are sentences for the visitor.
+pub trait Trial: Send + Sync {
+    /// The sample spec as each region has it.
+    fn sides(&self) -> BoxFuture<'_, Result<Vec<Side>, String>>;
+
+    /// Carries an action out, and returns when it has taken effect.
+    fn act(&self, action: Action) -> BoxFuture<'_, Result<(), String>>;
+}
+
+/// One region.
+#[derive(Debug, Clone)]
+pub struct Side {
+    /// Its name.
+    pub region: String,
+    /// Whether it is cut off.
+    pub is_cut: bool,
+    /// Whether it was the last region to be cut off, and no status was set since it is back.
+    pub was_cut: bool,
+    /// The latest transitions of the sample spec there, the winner first.
+    pub history: Vec<HistoryEntry>,
+}
+
+/// A button of the panel.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Cuts this region off, and reconnects any other.
+    Cut(String),
+    /// Reconnects all regions.
+    Reconnect,
+    /// Gives the sample spec a status.
+    Set {
+        /// Where the transition is posted.
+        region: String,
+        /// The status.
+        status: &'static str,
+    },
+}

@@ -1,0 +1,86 @@
+// The page of the cluster: a cut that the node is not told about, and the trial of `plimsoll dev`.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { after, before, test } from "node:test";
+
+import { isSound, launch, newTab, open, shows } from "./support/browser.js";
+import { BINARY, Cluster } from "./support/cluster.js";
+
+let browser;
+
+before(async () => {
+  browser = await launch();
+});
+
+after(() => browser.close());
+
+test("a region that stops answering is in the headline long before its connection ends", async (t) => {
+  // With heartbeats a minute apart, only probes can notice anything.
+  const cluster = await Cluster.start(["eu", "us", "ap"], { settings: { PLIMSOLL_PULSE_MS: "60000" } });
+  const [eu, , ap] = cluster.nodes;
+  const [tab, home] = [await open(browser, eu, "/console/cluster"), await open(browser, eu)];
+  await shows(tab, "In contact with all regions", "h1");
+
+  // A stopped process keeps its connections open, as a network that drops packets does.
+  ap.process.kill("SIGSTOP");
+  const cutAt = Date.now();
+  await shows(tab, "No contact with ap", "h1");
+  t.diagnostic(`the headline took ${Date.now() - cutAt} ms`);
+  await shows(tab, ["silent for", "2 of 3 voters are in contact", "In ap, if it is running"]);
+  await shows(tab, "No contact with ap", "footer");
+  await shows(home, "No contact with ap", "#attention");
+  await isSound(tab);
+
+  ap.process.kill("SIGCONT");
+  await shows(tab, "In contact with all regions", "h1");
+  await Promise.all([tab.close(), home.close()]);
+});
+
+test("the buttons of plimsoll dev cut a region off, and the later write wins", async (t) => {
+  const dev = spawn(BINARY, ["dev", "--listen", "127.0.0.1:0"], { stdio: ["ignore", "pipe", 2] });
+  t.after(() => dev.kill());
+  let address;
+  for await (const line of createInterface({ input: dev.stdout })) {
+    address = line.match(/^Try a partition in a browser: (.*)/)?.[1];
+    if (address) break;
+  }
+  const tab = await newTab(browser);
+  await tab.goto(address);
+  const press = (region, name) => tab.locator(`.sides [data-key=${region}]`).getByRole("button", { name }).click();
+  const answers = () => tab.locator(".sides .answer").allInnerTexts();
+  await shows(tab, "All regions agree.");
+
+  const post = (headers) =>
+    fetch(new URL("trial", address), { method: "POST", body: "cut=ap", headers, redirect: "manual" });
+  for (const headers of [{ origin: "https://other.example" }, { "sec-fetch-site": "same-site" }]) {
+    assert.equal((await post(headers)).status, 403);
+  }
+
+  await press("ap", "Cut off");
+  await shows(tab, ["ap is cut off.", "No contact with ap"]);
+  await press("eu", "Accepted");
+  await shows(tab, "Accepted", ".sides [data-key=us] .answer");
+  await press("ap", "Rejected");
+  await shows(tab, "The regions disagree.");
+  assert.deepEqual(await answers(), ["Accepted", "Accepted", "Rejected"]);
+  await isSound(tab);
+  if (process.env.README_SCREENSHOT) {
+    await tab.setViewportSize({ width: 1100, height: 850 });
+    await tab.evaluate(() => window.scrollTo(0, 0));
+    await tab.screenshot({ path: `${process.env.README_SCREENSHOT}/partition.png` });
+  }
+
+  await tab.getByRole("button", { name: "Reconnect ap" }).click();
+  await shows(tab, [/Rejected won, because it was set \d+ m?s later/, "In contact with all regions"]);
+  assert.deepEqual(await answers(), ["Rejected", "Rejected", "Rejected"]);
+  await isSound(tab);
+
+  // The short tour has left the data of the other pages.
+  for (const [page, text] of Object.entries({ packages: "history", directives: "login-flow", trunk: "Shorten" })) {
+    await tab.goto(new URL(page, address).href);
+    await shows(tab, text);
+  }
+  await tab.close();
+});
