@@ -19,7 +19,7 @@ mod tests;
 mod timeline;
 
 pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
-pub use self::ids::UNDELETE_PREFIX;
+pub use self::ids::{SET_REPEAT_PREFIX, UNDELETE_PREFIX};
 pub use self::links::Links;
 pub use self::metadata::{metadata_transition, needs_hidden_history};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, transitions};

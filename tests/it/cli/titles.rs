@@ -40,6 +40,9 @@ fn set_posts_only_what_differs_and_leaves_the_winner_of_an_unchanged_status() {
         assert_eq!((&after["posted"], after["produced_refs"].as_array().unwrap().len()), (&json!(posted), 1));
     }
     assert_eq!(shown(&node), json!(["In review", "Log in", LINK]));
+    for _attempt in 0..2 {
+        assert_eq!(run(&node.url, &["set", "other", "done", "--ack", "2"]).code, 3, "one node has no second disk");
+    }
     let found = run(&node.url, &["where", "spec"]).json();
     assert_eq!([&found["pr_url"], &found["steps"][0]["title"]], [PULL_REQUEST, "Log in"], "{found}");
     assert!(in_words(&node, &["set", "spec", "Draft", "--at", "2025-01-01"], "").remarks.contains("superseded"));

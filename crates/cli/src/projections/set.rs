@@ -7,6 +7,7 @@ use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
 use plimsoll_domain::ledger::directives::PullRequestUrl;
+use plimsoll_domain::tracking::SET_REPEAT_PREFIX;
 use plimsoll_domain::whereabouts::{PullRequestName, pasted_url};
 use plimsoll_node::platform::system_time;
 use serde_json::json;
@@ -134,7 +135,7 @@ fn transitions(arguments: &SetArguments, stored: Option<&Projection>) -> Result<
     let stored_refs = stored.map_or(&[][..], |stored| &stored.produced_refs);
     let pull_request = arguments.pull_request.as_ref().filter(|pull_request| !pull_request.is_among(stored_refs));
     let refs = pull_request.map(|pull_request| pull_request.refs(arguments.at.unwrap_or_else(system_time)));
-    let mut main = NewTransition::without_status(&arguments.artifact_id, draw_id()?);
+    let mut main = NewTransition::without_status(&arguments.artifact_id, draw_id("set-")?);
     main.status = arguments.new_status(stored);
     main.title = arguments.new_title(stored);
     main.url = arguments.new_url(stored);
@@ -150,20 +151,31 @@ fn transitions(arguments: &SetArguments, stored: Option<&Projection>) -> Result<
     if main.status.is_some() || main.title.is_some() || main.url.is_some() {
         transitions.push(main);
     }
+    // An earlier attempt may have been stored without its acknowledgement, so the same values are written again.
+    if let Some(stored) = stored
+        && transitions.is_empty()
+        && arguments.replication.ack.is_some()
+    {
+        let mut repeat = below_winner(stored)?;
+        repeat.title = arguments.title.as_ref().map(ToString::to_string);
+        repeat.url = arguments.link.as_ref().map(ToString::to_string);
+        transitions.push(repeat);
+    }
     Ok(transitions)
 }
 
 /// Only a transition with a status can open a ref. This one repeats the status a nanosecond before the winner, so the winner and `since` stay.
 fn below_winner(stored: &Projection) -> Result<NewTransition, Failure> {
     let since = stored.since.as_deref().and_then(UnixNanos::from_rfc3339).ok_or_else(|| Failure::Config {
-        detail: "the node has a release before 0.1.6, and can add a pull request only with a new status".to_owned(),
+        detail: "the node has a release before 0.1.6, and can add a pull request, or repeat a write for --ack, only with a new status".to_owned(),
     })?;
     let before = UnixNanos::new(since.get().saturating_sub(1));
-    Ok(NewTransition::new(&stored.artifact_id, draw_id()?, &stored.status).occurred_at(before.to_text()))
+    Ok(NewTransition::new(&stored.artifact_id, draw_id(SET_REPEAT_PREFIX)?, &stored.status)
+        .occurred_at(before.to_text()))
 }
 
-fn draw_id() -> Result<String, Failure> {
+fn draw_id(prefix: &str) -> Result<String, Failure> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).ok().context("the system has no random numbers")?;
-    Ok(format!("set-{:032x}", u128::from_be_bytes(bytes)))
+    Ok(format!("{prefix}{:032x}", u128::from_be_bytes(bytes)))
 }

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use clap::Args;
 use plimsoll_client::Client;
 use plimsoll_domain::documents::Field;
-use plimsoll_domain::tracking::{self, Difference, Force, Links, StatusTransition, Stored, Timeline};
+use plimsoll_domain::tracking::{self, Difference, Force, Links, StatusTransition, Stored, Timeline, Timelines};
 
 use self::report::{Report, Totals};
 use self::repository::Repository;
@@ -51,7 +51,7 @@ pub(crate) struct TrackArguments {
     /// Show what would be posted, and post nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Also name the files without a status, and the new transitions.
+    /// Also name the templates, the files without a status, and the new transitions.
     #[arg(long)]
     verbose: bool,
 }
@@ -68,6 +68,7 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.read_back().await?;
     let differences = run.settle().await?;
     let titles = run.post_titles().await?;
+    run.name_stale_statuses();
     run.name_leftovers();
     let documents = || timelines.artifacts.iter().filter(|timeline| !timeline.is_former_name);
     let totals = Totals {
@@ -102,10 +103,11 @@ impl<'a> Run<'a> {
         if self.arguments.force { Force::Yes } else { Force::No }
     }
 
-    /// The timelines and the templates.
+    /// Also the ids of templates and of files without a status, which an earlier run may have posted.
     fn all_ids(&self) -> Vec<&'a str> {
-        let templates = self.repository.timelines.templates.iter();
-        self.timelines().iter().map(|timeline| &timeline.artifact).chain(templates).map(String::as_str).collect()
+        let Timelines { artifacts, templates, without_status, .. } = &self.repository.timelines;
+        let ids = artifacts.iter().map(|timeline| &timeline.artifact).chain(templates).chain(without_status.values());
+        ids.map(String::as_str).collect()
     }
 
     async fn post_history(&mut self) -> Result<(), Failure> {
@@ -171,6 +173,16 @@ impl<'a> Run<'a> {
             self.report.new_title(transition);
         }
         Ok(transitions.len())
+    }
+
+    /// Names the files in which this run finds no status, although an earlier run has posted one.
+    fn name_stale_statuses(&mut self) {
+        for (path, id) in &self.repository.timelines.without_status {
+            let stored = &self.stored[id];
+            if stored.is_tracked() && !stored.is_removed() {
+                self.report.lost_status(path);
+            }
+        }
     }
 
     /// Names the templates and the former names of moved files that are artifacts in the store.

@@ -27,6 +27,9 @@ enum Block {
 
 /// The same lines, with an empty one for each that does not count.
 pub(super) fn without_examples<'a>(lines: &[&'a str], format: Format) -> Vec<&'a str> {
+    let is_status_heading =
+        |line: &&str| line.starts_with('#') && line.trim_matches(['#', ' ']).eq_ignore_ascii_case("status");
+    let has_status_section = lines.iter().any(is_status_heading);
     let mut lines = lines.to_vec();
     let (mut at, mut progress, mut has_heading) = (0, Progress::BeforeTitle, false);
     while at < lines.len() {
@@ -44,8 +47,10 @@ pub(super) fn without_examples<'a>(lines: &[&'a str], format: Format) -> Vec<&'a
         let (Block::Comment(length) | Block::Delimited(length) | Block::Indented(length)) = block;
         // A notice may stand above a header in `<pre>`, in a document that has no title of its own.
         let is_header_after_notice = !has_heading && lines[at].trim_start().starts_with("<pre");
+        let is_example_below_title = has_status_section && has_heading && !lines[at].trim_start().starts_with("<pre");
         let block_lines = &mut lines[at..at + length];
         match block {
+            Block::Delimited(_) if is_example_below_title => block_lines.fill(""),
             Block::Delimited(_) if progress != Progress::InProse || is_header_after_notice => {
                 block_lines[0] = "";
                 block_lines[length - 1] = "";
@@ -81,7 +86,7 @@ fn block(above: &[&str], lines: &[&str], format: Format) -> Option<Block> {
     {
         return Some(block);
     }
-    if let Some(block) = fence(lines) {
+    if let Some(block) = fence(above, lines) {
         return Some(block);
     }
     if line.starts_with("<pre") && !line.contains("</pre>") {
@@ -116,13 +121,19 @@ fn asciidoc_block(above: &[&str], lines: &[&str]) -> Option<Block> {
 }
 
 /// A code fence of Markdown, also in a quotation.
-fn fence(lines: &[&str]) -> Option<Block> {
+fn fence(above: &[&str], lines: &[&str]) -> Option<Block> {
     let line = without_bullets(lines[0]);
     let mark = line.chars().next().filter(|mark| matches!(mark, '`' | '~'))?;
     let language = line.trim_start_matches(mark);
     let fence = &line[..line.len() - language.len()];
-    // A long line of tildes underlines a heading of reStructuredText.
-    if fence.len() < 3 || language.contains(mark) || (fence.len() > 4 && language.is_empty()) {
+    if fence.len() < 3 || language.contains(mark) {
+        return None;
+    }
+    // reStructuredText has such lines below and above its headings.
+    let text_above = above.last().map_or("", |text| text.trim());
+    let is_long = fence.len() > 4;
+    let is_underline = !text_above.is_empty() && (is_long || text_above.len() <= fence.len());
+    if language.is_empty() && (is_underline || (is_long && mark == '~')) {
         return None;
     }
     let closes = |line: &str| line.starts_with(fence) && line.trim_start_matches(mark).is_empty();

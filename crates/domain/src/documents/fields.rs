@@ -6,6 +6,9 @@ use super::markup::{quoted, without_bullets, words};
 use super::outline::{indent, is_rule};
 use super::vocabulary;
 
+/// Far more than a status or a title keeps, also with its markup.
+const UNWRAPPED_BYTES_MAX: usize = 2_048;
+
 /// A longer text before a colon is a sentence.
 const NAME_WORDS_MAX: usize = 3;
 
@@ -130,7 +133,7 @@ impl<'a> Found<'a> {
                 true => indent(line) > self.indent && vocabulary::is_unfinished(&text),
                 false => indent(line) > self.indent || vocabulary::goes_on(&text, next),
             };
-            if !is_plain || !goes_on {
+            if !is_plain || !goes_on || text.len() > UNWRAPPED_BYTES_MAX {
                 break;
             }
             text = format!("{text} {next}");

@@ -89,7 +89,7 @@ fn statement(line: &str, field: &Field) -> Option<String> {
     let text = words(line);
     match Found::at(line, &[]) {
         Some(found) if field.is(found.name) || vocabulary::names_status(&words(found.name)) => found.status(),
-        Some(_) if vocabulary::opening(&text) == Opening::Other => None,
+        Some(_) if vocabulary::opening(&text) == Opening::Other && !vocabulary::names_successor(&text) => None,
         _ => Some(text).filter(|text| !text.is_empty()),
     }
 }
@@ -101,7 +101,7 @@ fn choose(statements: &[String]) -> Option<String> {
     let usable = || statements.iter().filter(|statement| vocabulary::may_be_status(statement));
     // adr-tools adds this line at the end of the section.
     if let Some(successor) = usable().rfind(|statement| vocabulary::names_successor(statement)) {
-        return Some(successor.clone());
+        return Some(vocabulary::without_subject(successor).to_owned());
     }
     let mut statuses = usable().filter(|statement| vocabulary::opening(statement) == Opening::Status);
     let first = statements.first()?;

@@ -432,3 +432,29 @@ fn the_name_of_the_next_column_is_no_status() {
 fn a_status_in_a_list_below_an_unnumbered_title_is_found() {
     check(Some("accepted"), &["# Use queues\n\n- Status: accepted <!-- optional -->\n- Tags: jobs\n"]);
 }
+
+#[test]
+fn a_later_note_that_names_a_successor_wins_in_any_wording() {
+    let notes = [
+        "Update: superseded by ADR 9",
+        "**Note:** superseded by ADR 9",
+        "This decision record was superseded by ADR 9",
+    ];
+    for note in notes {
+        check(Some("superseded by ADR 9"), &[&format!("## Status\n\nAccepted\n\n{note}\n")]);
+    }
+    check(Some("superseded by ADR 9"), &["## Status\n\nAccepted, later superseded by ADR 9\n"]);
+    check(Some("Accepted"), &["## Status\n\nAccepted\n\nIt may be superseded by ADR 9.\n"]);
+}
+
+#[test]
+fn a_fence_below_the_title_does_not_beat_a_section_and_a_short_underline_is_no_fence() {
+    check(
+        Some("Rejected"),
+        &[
+            "# Pods\n\n```yaml\nstatus: active\n```\n\n## Status\n\nRejected\n",
+            "Pods\n====\n\nSome text.\n\nAPI\n~~~\n\nMore text.\n\nStatus\n======\n\nRejected\n",
+        ],
+    );
+    check(None, &["# Pods\n\nLike this:\n\n`````\nstatus: active\n`````\n"]);
+}

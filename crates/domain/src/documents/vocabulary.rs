@@ -17,6 +17,10 @@ const LINKS: &str =
 /// No status ends with one of these, so it goes on in the next line.
 const CONNECTIVES: &str = "a an and as at but by for from in of on or since the to via with";
 
+/// Words that may stand before *superseded by* if the whole record is meant: `Update: this decision has been superseded by ADR 9`.
+const WHOLE_RECORD: &str = "adr and been but decision document edit has is it later note now proposal record rfc since the then this \
+    update updated was";
+
 /// What people write for a successor that does not exist.
 const NOTHING: [&str; 8] = ["", "n a", "na", "no", "none", "nothing", "null", "tbd"];
 
@@ -121,14 +125,19 @@ pub(super) fn names_successor(text: &str) -> bool {
     let text = text.to_lowercase().replace("superceded", "superseded").replace("superseded-by", "superseded by");
     let Some((subject, successor)) = text.split_once("superseded by") else { return false };
     let subject = lower_words(subject);
-    let is_this_record = match subject.first().map(String::as_str) {
-        None => true,
-        Some("this") => subject.iter().skip(2).all(|word| has("been has is now since was", word)),
-        Some(_) => false,
-    };
+    // `This` may be followed by any name for the record, such as `This KEP`.
+    let unnamed = if subject.first().is_some_and(|word| word == "this") { 2 } else { 0 };
+    let is_this_record = subject.iter().skip(unnamed).all(|word| has(WHOLE_RECORD, word) || has(STATUSES, word));
     let is_named =
         successor.contains(char::is_numeric) || !NOTHING.contains(&lower_words(successor).join(" ").as_str());
     is_this_record && is_named
+}
+
+/// `superseded by ADR 9` for `Accepted, later superseded by ADR 9`, so that its group is `superseded`.
+pub(super) fn without_subject(statement: &str) -> &str {
+    let lower = statement.to_ascii_lowercase();
+    let start = lower.find("superseded").or_else(|| lower.find("superceded")).unwrap_or_default();
+    if statement[..start].contains(char::is_alphabetic) { &statement[start..] } else { statement }
 }
 
 /// The first date of the form `2024-05-01`.

@@ -11,6 +11,9 @@ const PREFIX: &str = "track-";
 /// What the ids of `plimsoll artifacts undelete` begin with.
 pub const UNDELETE_PREFIX: &str = "undelete-";
 
+/// What the ids begin with when `plimsoll set` repeats the status just below the winner, as it must to add a ref.
+pub const SET_REPEAT_PREFIX: &str = "set-repeat-";
+
 /// Enough for a reader of a history to find the commit.
 const COMMIT_DIGITS: usize = 12;
 
@@ -61,6 +64,10 @@ pub(super) fn is_of_track(id: &str) -> bool {
 
 pub(super) fn is_of_undelete(id: &str) -> bool {
     id.starts_with(UNDELETE_PREFIX)
+}
+
+pub(super) fn is_repeat_of_set(id: &str) -> bool {
+    id.starts_with(SET_REPEAT_PREFIX)
 }
 
 /// The first digits of the commit in an id of `track`.

@@ -30,8 +30,8 @@ pub struct Links {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Replaces {
     All,
-    /// Those that begin with the address of the same repository. So a clone of a fork changes none.
-    SameRepository(String),
+    /// Those that begin with this text, such as the address of the same repository. So a clone of a fork changes none.
+    Below(String),
     /// The branch is not known, and a stored URL may well have it.
     Nothing,
 }
@@ -57,13 +57,20 @@ impl Links {
         Some(match branch {
             Some(branch) => Self {
                 template: format!("{repository}{pages}/{}/{PATH}", percent_encode(branch.as_bytes(), ENCODED)),
-                replaces: Replaces::SameRepository(repository),
+                replaces: Replaces::Below(repository),
             },
             None => Self {
                 template: format!("{repository}{}/HEAD/{PATH}", pages.trim_end_matches("/branch")),
                 replaces: Replaces::Nothing,
             },
         })
+    }
+
+    /// For a clone that does not know the default branch. It leaves the links to other branches alone.
+    #[must_use]
+    pub fn replacing_only_its_branch(self) -> Self {
+        let start = self.template.trim_end_matches(PATH).to_owned();
+        Self { replaces: Replaces::Below(start), ..self }
     }
 
     /// `None` if it would be too long.
@@ -74,7 +81,7 @@ impl Links {
     pub(super) fn may_replace(&self, url: &str) -> bool {
         match &self.replaces {
             Replaces::All => true,
-            Replaces::SameRepository(repository) => url.starts_with(repository),
+            Replaces::Below(start) => url.starts_with(start),
             Replaces::Nothing => false,
         }
     }
@@ -138,6 +145,15 @@ mod tests {
         {
             assert_eq!(url(remote, None), None, "{remote}");
         }
+    }
+
+    #[test]
+    fn a_branch_that_may_be_a_side_branch_replaces_only_its_own_links() {
+        let links = Links::at_forge("https://github.com/a/b", Some("wip")).unwrap();
+        let (of_main, of_wip) = ("https://github.com/a/b/blob/main/1.md", "https://github.com/a/b/blob/wip/1.txt");
+        assert!(links.may_replace(of_main));
+        let links = links.replacing_only_its_branch();
+        assert!(!links.may_replace(of_main) && links.may_replace(of_wip));
     }
 
     #[test]

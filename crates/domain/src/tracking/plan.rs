@@ -134,11 +134,18 @@ impl Settling {
         Some((&history[index], &history[..index]))
     }
 
-    /// A file that moves back to a name that the store has as `removed` gets its status anew, at the move.
+    /// A file that moves back to a name that the store has as `removed`, or has retired before the move, gets its status anew, at the move.
     fn post_at_move(&mut self) {
+        let Some(revision) = self.timeline.arrival.clone() else { return };
         let is_removal = |stored: &StatusTransition| stored.status == REMOVED && ids::is_of_track(&stored.id);
         let was_removed = self.last_and_above().is_some_and(|(_, above)| above.iter().any(is_removal));
-        let Some(revision) = self.timeline.arrival.clone().filter(|_| was_removed) else { return };
+        let was_retired = match (&self.stored.retired, revision.date) {
+            (Some(retired), Date::Past(moved_at)) => self.stored.is_retired() && retired.at < moved_at,
+            _ => false,
+        };
+        if !was_removed && !was_retired {
+            return;
+        }
         self.timeline.changes.push(Change { revision, status: self.timeline.status().to_owned() });
         if let Some(at_move) = transitions(&self.timeline, None).pop().filter(|new| self.stored.find(&new.id).is_none())
         {
@@ -165,11 +172,13 @@ impl Settling {
     /// their transitions stand above the last change, a repeat with an earlier time moves each below it. That corrects `since` too.
     fn move_other_readings_back(&mut self, line: &Line) {
         let Some((last, above)) = self.last_and_above() else { return };
+        let above: Vec<&StatusTransition> = above.iter().filter(|stored| !ids::is_repeat_of_set(&stored.id)).collect();
         if !above.iter().all(|stored| ids::is_reading_of(line, stored)) {
             return;
         }
         let time = UnixNanos::new(last.time.get().saturating_sub(1));
-        let repeats: Vec<_> = above.iter().rev().map(|stored| StatusTransition { time, ..stored.clone() }).collect();
+        let repeats: Vec<_> =
+            above.into_iter().rev().map(|stored| StatusTransition { time, ..stored.clone() }).collect();
         for repeat in repeats {
             self.post(repeat);
         }
@@ -181,9 +190,7 @@ impl Settling {
             None => Cause::Retired,
             Some(winner) if winner.status == self.timeline.status() => return None,
             Some(winner) if !winner.is_tracked() => Cause::OtherWriter(winner),
-            Some(winner) if force == Force::No && !self.has_repeated_an_older_commit(&winner) => {
-                Cause::OtherHistory(winner)
-            }
+            Some(winner) if force == Force::No && !self.only_repeats(&winner) => Cause::OtherHistory(winner),
             Some(winner) => {
                 let time = winner.time.after(NANOSECOND);
                 self.post(transition(&self.timeline, self.timeline.last(), Reason::Overrides(&winner.id), time));
@@ -191,6 +198,11 @@ impl Settling {
             }
         };
         Some(Difference { artifact: self.timeline.artifact.clone(), in_git: self.timeline.status().to_owned(), cause })
+    }
+
+    /// A repeat of `set` wins only after the reading that it repeats was moved back.
+    fn only_repeats(&self, winner: &StatusTransition) -> bool {
+        ids::is_repeat_of_set(&winner.id) || self.has_repeated_an_older_commit(winner)
     }
 
     /// Whether the winner is an undelete that would have restored the last change, had that been posted in time.

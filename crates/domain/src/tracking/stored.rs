@@ -95,8 +95,8 @@ impl Stored {
 }
 
 impl StatusTransition {
-    /// An undelete only repeats an earlier status. If it counted as another writer, no shallow clone would update the artifact again.
+    /// An undelete only repeats an earlier status, and so may `set`. If that counted as another writer, no shallow clone would update the artifact again.
     pub(super) fn is_tracked(&self) -> bool {
-        ids::is_of_track(&self.id) || ids::is_of_undelete(&self.id)
+        ids::is_of_track(&self.id) || ids::is_of_undelete(&self.id) || ids::is_repeat_of_set(&self.id)
     }
 }

@@ -268,7 +268,7 @@ fn a_file_that_moves_onto_a_deleted_name_gets_its_status_at_the_move() {
 fn a_file_that_exists_is_never_left_removed() {
     let run = whole(&[(1, "a=draft"), (2, "a-"), (3, "a= b=")]);
     let Timelines { lost_status, without_status, .. } = run.timelines();
-    assert_eq!([lost_status, without_status], [["a.md"], ["b.md"]]);
+    assert_eq!([lost_status, without_status.into_keys().collect()], [["a.md"], ["b.md"]]);
     assert_eq!(Store::after(&[run]).shown(), "a=draft@3");
 }
 
@@ -337,4 +337,25 @@ fn a_clone_with_another_remote_changes_a_url_only_with_link_or_force() {
         "https://github.com/fork/web/blob/main/a.md"
     );
     assert_eq!(url_after(with(Links::parse("https://a.example/{path}").ok(), Force::No)), "https://a.example/a.md");
+}
+
+#[test]
+fn a_file_that_moves_back_to_a_retired_name_is_listed_again() {
+    let steps = [(1, "a=draft"), (2, "a>b=draft"), (9, "b>a=draft")];
+    let mut store = Store::after(&[whole(&steps[..1]), whole(&steps[..2])]);
+    store.retire(5);
+    assert_eq!(whole(&steps).on(&mut store).1, []);
+    assert_eq!(store.shown(), "a=draft@9 b=removed@9");
+}
+
+#[test]
+fn a_pull_request_that_was_linked_does_not_keep_a_misread_status_alive() {
+    let steps = [(1, "a=draft"), (5, "a=final")];
+    let misread = Run { reading: |status| if status == "final" { "example" } else { "draft" }, ..whole(&steps) };
+    let mut store = Store::after(&[misread]);
+    store.post("set-repeat-1", "example", 5 * SECOND - 1);
+    let right = Run { reading: |_| "draft", ..whole(&steps) };
+    assert_eq!(right.on(&mut store).1, []);
+    assert_eq!(store.shown(), "a=draft@5");
+    assert_eq!(right.on(&mut store).0, 0);
 }

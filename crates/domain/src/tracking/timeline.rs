@@ -26,8 +26,8 @@ pub struct Timelines {
     pub artifacts: Vec<Timeline>,
     /// The ids that templates would have.
     pub templates: Vec<String>,
-    /// The files of the newest commit that have never had a status.
-    pub without_status: Vec<String>,
+    /// The files of the newest commit that have never had a status, each with the id that it would have.
+    pub without_status: BTreeMap<String, String>,
     /// The files of the newest commit that had a status, and have none now.
     pub lost_status: Vec<String>,
     /// The files of the newest commit that cannot be artifacts.
@@ -178,8 +178,11 @@ impl Timelines {
             Err(reason) => return self.skipped.extend(paths.map(|path| Skipped { path, reason: reason.clone() })),
         };
         if file.as_ref().is_some_and(|file| !file.has_status) {
-            let is_new = changes.is_empty() || is_former_name;
-            if is_new { &mut self.without_status } else { &mut self.lost_status }.extend(paths);
+            if changes.is_empty() || is_former_name {
+                self.without_status.extend(paths.map(|path| (path, artifact.clone())));
+            } else {
+                self.lost_status.extend(paths);
+            }
         }
         if !changes.is_empty() {
             self.artifacts.push(Timeline { artifact, changes, is_shallow, is_former_name, file, arrival });

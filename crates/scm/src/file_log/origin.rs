@@ -9,6 +9,8 @@ pub struct Origin {
     pub url: Option<String>,
     /// The branch at the remote that the files are on, as far as the clone can tell.
     pub branch: Option<String>,
+    /// Whether that may be a side branch: the clone does not know the default branch, and the user has named none.
+    pub is_branch_guessed: bool,
     /// The remote's default branch, if `HEAD` is not part of it: it is on another branch that is not merged, or has diverged.
     pub differs_from: Option<String>,
 }
@@ -29,17 +31,23 @@ impl FileLog {
         let named = branch_of(self.answer("rev-parse", &naming).await);
         let default_ref = self.answer("symbolic-ref", &["--quiet", &format!("{at_remote}HEAD")]).await;
         let Some((default_ref, default)) = default_ref.clone().zip(branch_of(default_ref)) else {
-            return Origin { url, branch: named, differs_from: None };
+            let fetched = self.answer("for-each-ref", &["--format=%(refname)", &at_remote]).await.unwrap_or_default();
+            // Without any branch of the remote, as in a bare clone, there is nothing to tell an unpushed branch by.
+            let may_be_pushed =
+                |name: &String| fetched.is_empty() || fetched.lines().any(|full| full == format!("{at_remote}{name}"));
+            let branch = if revision.is_some() { named } else { named.filter(may_be_pushed) };
+            return Origin { url, branch, is_branch_guessed: revision.is_none(), differs_from: None };
         };
         if revision.is_some() {
-            return Origin { url, branch: named.or(Some(default)), differs_from: None };
+            return Origin { url, branch: named.or(Some(default)), is_branch_guessed: false, differs_from: None };
         }
         let is_merged = self.is_ancestor(&self.head, &default_ref).await;
         let may_be_ahead = named.is_none_or(|named| named == default);
         // A shallow clone may lack the commits between the two.
         let is_part =
             is_merged || (may_be_ahead && (self.is_shallow || self.is_ancestor(&default_ref, &self.head).await));
-        Origin { url, differs_from: (!is_part).then(|| format!("{remote}/{default}")), branch: Some(default) }
+        let differs_from = (!is_part).then(|| format!("{remote}/{default}"));
+        Origin { url, branch: Some(default), is_branch_guessed: false, differs_from }
     }
 
     async fn is_ancestor(&self, older: &str, newer: &str) -> bool {

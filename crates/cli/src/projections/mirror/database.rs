@@ -273,7 +273,7 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
         committed_version,
         updated_at,
         occurred_at,
-        since,
+        since.as_ref().or(occurred_at.as_ref()),
         title,
         url
     ])?;

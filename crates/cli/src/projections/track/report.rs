@@ -103,13 +103,20 @@ impl<'a> Report<'a> {
         });
     }
 
-    pub(super) fn files(&mut self, Timelines { without_status, lost_status, skipped, .. }: &Timelines) {
+    pub(super) fn lost_status(&mut self, path: &str) {
+        let value = json!({"kind": "lost_status", "path": path});
+        self.printer.remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
+    }
+
+    pub(super) fn files(&mut self, Timelines { templates, without_status, lost_status, skipped, .. }: &Timelines) {
         for path in lost_status {
-            let value = json!({"kind": "lost_status", "path": path});
-            self.printer
-                .remark_or(&value, || format!("{path}: has lost its status, and keeps the last one in the store"));
+            self.lost_status(path);
         }
-        for path in without_status.iter().filter(|_| self.arguments.verbose) {
+        for id in templates.iter().filter(|_| self.arguments.verbose) {
+            self.printer
+                .remark_or(&json!({"kind": "template", "artifact_id": id}), || format!("{id}: a template, left out"));
+        }
+        for path in without_status.keys().filter(|_| self.arguments.verbose) {
             self.printer.remark_or(&json!({"kind": "without_status", "path": path}), || format!("{path}: no status"));
         }
         if !without_status.is_empty() && !self.arguments.verbose {

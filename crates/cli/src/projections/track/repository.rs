@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use plimsoll_domain::documents::{Document, Field, FieldSurvey, Format, READ_BYTES_MAX};
 use plimsoll_domain::tracking::{BlobId, Documents, FileCommit, Line, Links, Naming, Timelines, current_files};
 use plimsoll_node::platform::system_time;
-use plimsoll_scm::{FileLog, ScmError};
+use plimsoll_scm::{FileLog, Origin, ScmError};
 
 use super::TrackArguments;
 use super::report::{Progress, Report};
@@ -61,9 +61,14 @@ impl Repository {
         if let Some(default_branch) = &origin.differs_from {
             report.off_the_default_branch(default_branch);
         }
-        let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
+        let links = arguments.link.clone().or_else(|| links_at(&origin));
         Ok(Self { timelines, line: Line::new(line), links })
     }
+}
+
+fn links_at(origin: &Origin) -> Option<Links> {
+    let links = Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref())?;
+    Some(if origin.is_branch_guessed { links.replacing_only_its_branch() } else { links })
 }
 
 struct Reader<'a> {

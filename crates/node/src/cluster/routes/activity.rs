@@ -8,6 +8,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::id::{NodeId, TenantId};
+use plimsoll_domain::projection::Transition;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::projection::Past;
 use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState};
@@ -20,6 +21,9 @@ use crate::http::extract::{Query, TenantReader, parameters};
 use crate::http::page::Limit;
 use crate::http::response::cacheable_json;
 use crate::projections::artifact_index::{ArtifactIndex, LIST_WAIT_MAX};
+
+/// A new title or URL is no activity. So many transitions of an artifact are searched for its latest other one.
+const HISTORY_ITEMS: usize = 8;
 
 parameters! {
     pub(super) struct Latest in Query {
@@ -81,8 +85,9 @@ async fn of_artifacts(
         if seen.contains(&artifact) {
             continue;
         }
-        let history = app.projections.history(tenant, &artifact, None, 1).await?;
-        let (kind, state, fact) = match history.and_then(|mut page| page.items.pop()) {
+        let history = app.projections.history(tenant, &artifact, None, HISTORY_ITEMS).await?;
+        let is_change = |past: &Past| !past.fact.transition().is_some_and(Transition::has_only_metadata);
+        let (kind, state, fact) = match history.and_then(|page| page.items.into_iter().find(is_change)) {
             Some(Past { fact, status }) => (ActivityKind::Artifact, status.to_string(), fact),
             None => {
                 let Some(retirement) = app.projections.retirement(tenant, &artifact).await? else { continue };

@@ -32,9 +32,18 @@ pub(super) async fn search(context: &Context, text: &str) -> Read<Page> {
     list(context, Selection { search: Some(text), ..Selection::default() }).await
 }
 
-/// The first artifacts whose id or title contains a text.
+/// The first artifacts whose id or title contains a text. Removed documents count only if no others match.
 pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<ProjectionSummary>> {
     let selection = Selection { search: Some(text), ..Selection::default() };
+    let present = first_page(context, selection).await?;
+    if present.is_empty() {
+        first_page(context, Selection { group: Some(REMOVED), ..selection }).await
+    } else {
+        Ok(present)
+    }
+}
+
+async fn first_page(context: &Context, selection: Selection<'_>) -> Read<Vec<ProjectionSummary>> {
     let found = match read(context, &selection, None).await {
         // There are too many for an order by time.
         Err(problem) if problem.status == 400 => {

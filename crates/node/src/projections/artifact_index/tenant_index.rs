@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::{ArtifactId, Status};
-use plimsoll_domain::projection::Fact;
+use plimsoll_domain::projection::{Fact, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_domain::whereabouts::{PullRequestName, RepositoryName};
 
@@ -34,6 +34,9 @@ pub(crate) struct TenantIndex {
 
 impl TenantIndex {
     pub(super) fn insert(&mut self, fact: &Fact) {
+        if fact.transition().is_some_and(Transition::has_only_metadata) {
+            return;
+        }
         let (stamp, artifact) = (fact.first, fact.artifact());
         insert_newest(&mut self.changed, stamp, artifact);
         let Some(transition) = fact.transition() else { return };
