@@ -59,6 +59,13 @@ fn format_1_is_refused_with_the_way_out() {
     assert!(said.contains("`plimsoll migrate` of release 0.1.2"), "{said}");
 }
 
+/// A projection without the field that came after the golden answers. An old store must give that field too.
+fn as_released(mut projection: Value) -> Value {
+    let since = projection.as_object_mut().unwrap().remove("since").unwrap();
+    assert!(since.as_str() <= projection["updated_at"].as_str() && since.is_string());
+    projection
+}
+
 /// `plimsoll migrate` of 0.1.2 has brought `format-1-redb` to format 4, which leaves the old records in place. `answer.json` is from
 /// that release too.
 #[test]
@@ -67,7 +74,7 @@ fn a_directory_migrated_by_a_release_is_intact_and_writable() {
     lay_out(name, data.path());
     let answer: Value = serde_json::from_slice(&fs::read(golden(name).join("answer.json")).unwrap()).unwrap();
     let node = Start::on(data.path()).start().unwrap();
-    assert_eq!(node.get("/projections/submitqueue%2Fmisc").json(), answer);
+    assert_eq!(as_released(node.get("/projections/submitqueue%2Fmisc").json()), answer);
     let trace = trace::real();
     assert_eq!(node.post(&trace[99]).status, 200, "a retry is recognised");
     assert_eq!(node.post(&trace[100]).status, 201);
@@ -84,7 +91,7 @@ fn format_4_is_whole_and_goes_on(engine: &str) {
         assert_eq!(readiness(&node), (200, String::new()));
         for (artifact, answer) in &answers {
             let now = node.get(&format!("/projections/{}", artifact.replace('/', "%2F"))).json();
-            assert_eq!(now, *answer, "{artifact}, start {start}");
+            assert_eq!(as_released(now), *answer, "{artifact}, start {start}");
         }
         assert_eq!(node.get("/projections/retired").status, 404);
         assert_eq!(node.post(&trace[99]).status, 200, "it is known");

@@ -129,7 +129,8 @@ Example:
     /// Export the statuses in a data directory as files for `plimsoll artifacts import`
     ///
     /// Use it to move to another cluster or storage engine. Each tenant gets its own file: import it with an API token of that tenant.
-    /// Transitions keep their ids and their order, and get new timestamps. Retired artifacts are only listed, in TENANT.retired.
+    /// Transitions keep their ids, their order and their `occurred_at`; those without one count as of the import. Retired artifacts are
+    /// only listed, in TENANT.retired.
     #[command(after_help = "\
 Example:
   $ plimsoll artifacts export --data-dir /var/lib/plimsoll exported

@@ -207,7 +207,7 @@ impl FakeNode {
                 let detail = "the token lacks the scope `admin`";
                 (403, json!(Problem::new(Kind::Forbidden, detail)).to_string())
             }
-            (&Method::GET, "/cluster") => {
+            (&Method::GET, "/cluster" | "/cluster?probe=wait") => {
                 let status = json!({"node_id": self.node_id, "region": "eu", "state": "ready", "facts": 7, "digest": "d",
                     "cluster": "c", "peer": "a:7172", "version": "0", "members": members});
                 (200, status.to_string())

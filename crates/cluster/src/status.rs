@@ -9,6 +9,7 @@ use plimsoll_domain::skew::Skew;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_store::error::Fence;
 use plimsoll_wire::peer::v1::Member;
+use tokio::sync::watch;
 
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -135,6 +136,16 @@ impl Cluster {
                     .collect(),
             }
         })
+    }
+
+    /// Has the members probed for some seconds, and for as long as the receiver lives.
+    pub fn probe(&self) -> watch::Receiver<Contacts> {
+        probing::start(&self.context)
+    }
+
+    /// The same, and waits until each member has answered or counts as silent.
+    pub async fn probe_and_wait(&self) {
+        probing::start_and_wait(&self.context).await;
     }
 
     /// The time between two heartbeats of a feed.

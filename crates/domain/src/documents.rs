@@ -14,6 +14,7 @@ mod data;
 mod examples;
 mod field_choice;
 mod fields;
+mod format;
 mod markup;
 mod outline;
 mod section;
@@ -28,45 +29,19 @@ mod vocabulary;
 use self::data::Entry;
 pub use self::field_choice::FieldSurvey;
 pub use self::fields::Field;
+pub use self::format::Format;
 use self::outline::Outline;
 pub use self::templates::is_template;
+pub use self::text::READ_BYTES_MAX;
 use crate::id::{Status, Title};
-
-/// How much of a file is read.
-pub const READ_BYTES_MAX: usize = 256 << 10;
 
 /// What a version of a file says about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Document {
     pub status: Option<Status>,
     pub title: Option<Title>,
-}
-
-/// The syntax of a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Format {
-    /// Markdown, reStructuredText, or anything else.
-    Text,
-    AsciiDoc,
-    Yaml,
-    Toml,
-    Json,
-    Xml,
-}
-
-impl Format {
-    /// By the extension of a path.
-    pub fn of(path: &[u8]) -> Self {
-        let extension = path.rsplit(|byte| *byte == b'.').next().unwrap_or_default();
-        match extension.to_ascii_lowercase().as_slice() {
-            b"adoc" | b"asciidoc" | b"asc" => Self::AsciiDoc,
-            b"yaml" | b"yml" => Self::Yaml,
-            b"toml" => Self::Toml,
-            b"json" => Self::Json,
-            b"xml" => Self::Xml,
-            _ => Self::Text,
-        }
-    }
+    /// Whether it has a table of other documents with their statuses, and no status of its own.
+    pub is_index: bool,
 }
 
 impl Document {
@@ -74,9 +49,13 @@ impl Document {
     pub fn read(bytes: &[u8], format: Format, field: &Field) -> Self {
         let text = text::decode(bytes);
         let parts = Parts::of(&text, format);
-        let status = parts.status(field).and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
+        let status = parts.status(field);
+        let is_of_single_row =
+            || status == tables::value(parts.prose.top(), field) && !tables::has_pair(parts.prose.top(), field);
+        let is_index = tables::is_index(parts.prose.top(), field) && (status.is_none() || is_of_single_row());
+        let status = status.and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
         let title = title::find(&parts.data, &parts.prose);
-        Self { status, title: title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok()) }
+        Self { status, title: title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok()), is_index }
     }
 }
 

@@ -7,6 +7,7 @@
 //! Decoding validates: a record that breaks a rule of `domain` is a [`RecordError`], not a value.
 
 pub mod ledger;
+mod stamp;
 pub mod v1;
 pub mod v2;
 pub mod v3;

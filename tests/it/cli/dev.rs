@@ -138,7 +138,7 @@ fn a_program_reads_the_show_line_by_line() {
     assert_eq!(answers(&lines), [201, 200, 409, 200, 201, 200]);
     assert_eq!(tokens(&lines), [1, 2, 1], "one state, then two while a node is cut off, then one");
     let healed = lines.iter().rfind(|line| line["equal"].is_object()).expect("it tells that they are equal");
-    assert_eq!(healed["equal"]["facts"], 848 + 4);
+    assert_eq!(healed["equal"]["facts"], lines[1]["equal"]["facts"].as_u64().unwrap() + 4);
     let states = || dev.urls().into_iter().map(|url| dev.status(&url)["digest"].to_string()).collect::<BTreeSet<_>>();
     dev.until("the nodes are equal", || states().len() == 1);
     let validation = lines.iter().find(|line| line["shows"] == "validation").unwrap();
@@ -165,14 +165,14 @@ fn a_terminal_cuts_one_region_off_at_a_time_and_heals_it() {
     let are_cut = || urls.iter().map(|url| dev.status(url)["cut"] == true).collect::<Vec<_>>();
     assert_eq!(run(&urls[0], &["dev", "cut", "ap"]).json(), json!({"region": "ap", "url": urls[2], "cut": true}));
     assert_eq!(are_cut(), [false, false, true]);
-    dev.run(&urls[0], &["set", "spec", "here"]).json();
+    assert_eq!(dev.run(&urls[0], &["set", "spec", "here"]).code, 0);
     assert_eq!(dev.run(&urls[2], &["get", "spec"]).code, 5);
     // The node that is cut off still knows the others.
-    run(&urls[2], &["dev", "cut", "EU"]).json();
+    assert_eq!(run(&urls[2], &["dev", "cut", "EU"]).code, 0);
     assert_eq!(are_cut(), [true, false, false]);
     let unknown = run(&urls[0], &["dev", "cut", "mars"]);
     assert!(unknown.code == 5 && unknown.remarks.contains("one of ap, eu, us"), "{unknown:?}");
-    run(&urls[1], &["dev", "heal"]).json();
+    assert_eq!(run(&urls[1], &["dev", "heal"]).code, 0);
     assert_eq!(are_cut(), [false; 3]);
     until("ap has the write", || dev.run(&urls[2], &["get", "spec"]).code == 0);
     dev.ends_with("INT");

@@ -31,10 +31,9 @@ fn export_and_import_preserve_projections() {
     let seen = |node: &Node| {
         let whole = |id| {
             let mut projection = run(&node.url, &["get", id]).json();
-            projection
-                .as_object_mut()
-                .unwrap()
-                .retain(|field, _| field != "committed_version" && field != "updated_at");
+            // These come from stamps, which are new.
+            let stamped = ["committed_version", "updated_at", "since"];
+            projection.as_object_mut().unwrap().retain(|field, _| !stamped.contains(&field.as_str()));
             projection
         };
         [whole("spec/1"), whole("spec/2")]

@@ -20,7 +20,7 @@ const PAIRS: &[(&str, &str, i32)] = &[
     ("history spec", "artifacts history spec", 0),
     ("cursor spec", "artifacts cursor spec", 0),
     ("explain spec", "artifacts explain spec", 0),
-    ("watch --from nowhere", "artifacts watch --from nowhere", 2),
+    ("watch --from nowhere", "artifacts watch --from nowhere", 5),
     ("delete other", "artifacts delete other", 5),
     ("undelete spec", "artifacts undelete spec", 0),
     ("mirror --migration", "artifacts mirror --migration", 0),
@@ -64,13 +64,13 @@ fn an_old_spelling_gives_the_json_and_the_exit_code_of_the_new_one() {
     fs::write(&one, transition("spec", "t-1", "draft", &[]).to_string()).unwrap();
     fs::create_dir(&site).unwrap();
     fs::write(site.join("index.html"), "hello").unwrap();
-    run(&node.url, &["post", text(&one)]).json();
-    run_with(&node.url, &["directive", "put", "login", "-"], "Log in.").json();
+    assert_eq!(run(&node.url, &["post", text(&one)]).code, 0);
+    assert_eq!(run_with(&node.url, &["directive", "put", "login", "-"], "Log in.").code, 0);
     let pushed = run(&node.url, &["push", text(&site), "--producer", "ci", "--subject", "s"]).json();
     let package = pushed["id"].as_str().unwrap();
-    run(&node.url, &["pull", package, text(&folder.path().join("copy"))]).json();
+    assert_eq!(run(&node.url, &["pull", package, text(&folder.path().join("copy"))]).code, 0);
     // An environment may have the name of a verb.
-    run(&node.url, &["deployed", pushed["manifest_digest"].as_str().unwrap(), "--to", "list"]).json();
+    assert_eq!(run(&node.url, &["deployed", pushed["manifest_digest"].as_str().unwrap(), "--to", "list"]).code, 0);
 
     let call = |line: &str| -> Run {
         let line = line.replace('@', text(folder.path())).replace("PACKAGE", package);

@@ -108,7 +108,7 @@ fn title_and_link_survive_an_undelete_an_export_a_backup_and_the_mirror() {
 
     set(&node, &["spec", "--title", "Newest"]);
     let expected = json!(["Draft", "Newest", LINK]);
-    assert_eq!(run(&node.url, &["backup", text(&backup)]).code, 0);
+    assert_eq!(run(&node.url, &["--token", plimsoll_tests::node::BACKUP_TOKEN, "backup", text(&backup)]).code, 0);
     assert_eq!(run("", &["restore", text(&backup), "--data-dir", text(&restored)]).code, 0);
     assert_eq!(shown(&plimsoll_tests::node::Start::on(&restored).start().unwrap()), expected);
     assert!(node.stop().success());

@@ -8,6 +8,7 @@ use plimsoll_tests::cluster::{Cluster, until};
 use serde_json::Value;
 
 use super::cluster;
+use super::ledger::ask;
 
 /// The regions of the silent members.
 fn silent(answer: &Value) -> Vec<&str> {
@@ -16,7 +17,7 @@ fn silent(answer: &Value) -> Vec<&str> {
 }
 
 fn probes_sent(cluster: &Cluster) -> u64 {
-    let metrics = cluster.client(1, Duration::from_mins(1)).send("GET", "/metrics", &[], &[]).unwrap().text;
+    let metrics = ask(cluster, 1, ("GET", "/metrics"), &[], &Value::Null).text;
     metrics.lines().find_map(|line| line.strip_prefix("plimsoll_peer_probes_total ")).unwrap().parse().unwrap()
 }
 
@@ -36,11 +37,11 @@ fn the_first_look_after_a_cut_finds_the_region_silent() {
 fn probes_are_shared_and_run_only_while_somebody_looks() {
     let Some(cluster) = cluster("shared probes", &["eu", "us", "ap"], &[]) else { return };
     cluster.start_all();
-    cluster.status(1);
+    assert_eq!(cluster.status(1)["state"], "ready");
     assert_eq!(probes_sent(&cluster), 0);
     let begun = Instant::now();
     for _ in 0..50 {
-        cluster.get(1, "/nodes?probe=wait");
+        assert_eq!(cluster.get(1, "/nodes?probe=wait")["region"], "eu");
     }
     let sent = probes_sent(&cluster);
     let rounds = u64::try_from(begun.elapsed().as_millis() / 500).unwrap() + 1;

@@ -368,9 +368,12 @@ Example:
     ///
     /// The other members stop contacting it and waiting for it. Data that only this member had is lost. It can rejoin only as a new node.
     /// Needs an API token with the scope admin.
-    #[command(after_help = "\
+    #[command(
+        alias = "remove",
+        after_help = "\
 Example:
-  $ plimsoll cluster forget 00c0ffee00c0ffee")]
+  $ plimsoll cluster forget 00c0ffee00c0ffee"
+    )]
     Forget {
         /// The id of the member, from `plimsoll cluster members`.
         #[arg(value_name = "NODE")]

@@ -121,7 +121,7 @@ async fn there_is_a_manual_page_for_each_command() {
     let folder = tempfile::tempdir().unwrap();
     let pages = folder.path().join("man1");
     assert_eq!(FakeNode::new().run(&["man", pages.to_str().unwrap()]).await.exit, Exit::Done);
-    let page = fs::read_to_string(pages.join("plimsoll-import.1")).unwrap();
+    let page = fs::read_to_string(pages.join("plimsoll-artifacts-import.1")).unwrap();
     assert!(page.contains("resume"), "{page}");
 }
 

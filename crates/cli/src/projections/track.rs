@@ -2,59 +2,23 @@
 //!
 //! The rules are in [`plimsoll_domain::tracking`]. Here, [`repository`] reads git, [`store`] asks the node, and [`report`] tells the user.
 
+mod arguments;
 mod report;
 mod repository;
 mod store;
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::path::PathBuf;
 
-use clap::Args;
 use plimsoll_client::Client;
-use plimsoll_domain::documents::Field;
-use plimsoll_domain::tracking::{self, Difference, Force, Links, StatusTransition, Stored, Timeline, Timelines};
+use plimsoll_domain::tracking::{self, Difference, Force, StatusTransition, Stored, Timeline, Timelines};
 
+pub(crate) use self::arguments::TrackArguments;
 use self::report::{Report, Totals};
 use self::repository::Repository;
 use self::store::{Store, TitlesPosted};
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::options::AckArguments;
 use crate::printer::Printer;
-
-#[derive(Debug, Args)]
-pub(crate) struct TrackArguments {
-    /// The files, as pathspecs of git. Quote them, so that they also match deleted files.
-    #[arg(required = true, value_name = "PATHSPEC")]
-    pathspecs: Vec<OsString>,
-    /// A folder of a clone, or a bare repository. Pathspecs are relative to it.
-    #[arg(long, default_value = ".", value_name = "PATH")]
-    repository: PathBuf,
-    /// The branch, tag or commit whose first-parent line is read. The default is HEAD.
-    #[arg(long, value_name = "NAME")]
-    branch: Option<String>,
-    /// What each artifact id begins with, such as web/.
-    #[arg(long, value_name = "TEXT")]
-    prefix: Option<String>,
-    /// The name of the field, heading or table row that has the status. The default is status, or state or stage if more documents have that.
-    #[arg(long, value_name = "NAME", value_parser = Field::parse)]
-    field: Option<Field>,
-    /// Where people read a file, such as `https://git.example/web/src/{path}`. The default is its page at the forge of the clone's remote.
-    #[arg(long, value_name = "URL", value_parser = Links::parse)]
-    link: Option<Links>,
-    /// Correct what an earlier run has posted from another history or remote, as after a force push.
-    #[arg(long)]
-    force: bool,
-    #[command(flatten)]
-    replication: AckArguments,
-    /// Show what would be posted, and post nothing.
-    #[arg(long)]
-    dry_run: bool,
-    /// Also name the templates, the files without a status, and the new transitions.
-    #[arg(long)]
-    verbose: bool,
-}
 
 pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut report = Report::begin(arguments, printer);

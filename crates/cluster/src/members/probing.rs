@@ -13,7 +13,6 @@ use plimsoll_domain::timestamp::UnixNanos;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::contact::{Contact, ContactTracker, Contacts, PROBE_INTERVAL, SILENT_AFTER};
 use crate::members::roster::Peer;
@@ -28,32 +27,28 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 const VERDICT_TIME_MAX: Duration = SILENT_AFTER.saturating_add(Duration::from_secs(1));
 
-impl Cluster {
-    /// Starts the probes, unless they run. They go on for some seconds, and for as long as the receiver lives.
-    pub fn probe(&self) -> watch::Receiver<Contacts> {
-        let probes = &self.context.probes;
-        *lock(&probes.asked_at) = Some(Instant::now());
-        probes.asked.notify_one();
-        probes.contacts.subscribe()
-    }
+/// Starts the probes, unless they run. They go on for some seconds, and for as long as the receiver lives.
+pub(crate) fn start(context: &Context) -> watch::Receiver<Contacts> {
+    *lock(&context.probes.asked_at) = Some(Instant::now());
+    context.probes.asked.notify_one();
+    context.probes.contacts.subscribe()
+}
 
-    /// Starts the probes, and waits until each member has answered or counts as silent.
-    pub async fn probe_and_wait(&self) {
-        let is_settled = |contacts: &Contacts| {
-            let is_known =
-                |peer: &Peer| contacts.contains_key(&peer.entry.member.node) || disconnected_for(peer).is_some();
-            self.context.roster.view(|peers| peers.values().all(|peer| peer.entry.gone || is_known(peer)))
-        };
-        let mut receiver = self.probe();
-        let settled = async {
-            // A copy, because the roster must not be locked while the contacts are.
-            let mut contacts = receiver.borrow_and_update().clone();
-            while !is_settled(&contacts) && receiver.changed().await.is_ok() {
-                contacts.clone_from(&receiver.borrow_and_update());
-            }
-        };
-        let _timed_out = timeout(VERDICT_TIME_MAX, settled).await;
-    }
+/// Starts the probes, and waits until each member has answered or counts as silent.
+pub(crate) async fn start_and_wait(context: &Context) {
+    let is_settled = |contacts: &Contacts| {
+        let is_known = |peer: &Peer| contacts.contains_key(&peer.entry.member.node) || disconnected_for(peer).is_some();
+        context.roster.view(|peers| peers.values().all(|peer| peer.entry.gone || is_known(peer)))
+    };
+    let mut receiver = start(context);
+    let settled = async {
+        // A copy, because the roster must not be locked while the contacts are.
+        let mut contacts = receiver.borrow_and_update().clone();
+        while !is_settled(&contacts) && receiver.changed().await.is_ok() {
+            contacts.clone_from(&receiver.borrow_and_update());
+        }
+    };
+    let _timed_out = timeout(VERDICT_TIME_MAX, settled).await;
 }
 
 /// For how long a member has been silent, if it counts as silent. A member without a connection needs no probes for that.

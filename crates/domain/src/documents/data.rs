@@ -7,8 +7,9 @@ use quick_xml::events::{BytesRef, Event as XmlEvent};
 use saphyr_parser::{Event as YamlEvent, Parser};
 
 use super::fields::{self, Field};
+use super::format::Format;
 use super::markup::words;
-use super::{Format, vocabulary};
+use super::vocabulary;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entry {

@@ -2,7 +2,7 @@
 //!
 //! A block of code before the first prose is no example: some projects put their header into a fence or into `<pre>`, or indent it.
 
-use super::Format;
+use super::format::Format;
 use super::markup::without_bullets;
 use super::outline::{Heading, indent, is_rule};
 

@@ -34,6 +34,35 @@ pub(super) fn value(lines: &[&str], field: &Field) -> Option<String> {
     })
 }
 
+/// Whether a table lists other documents with their statuses: it has such a column, and several rows or a link before that column.
+pub(super) fn is_index(lines: &[&str], field: &Field) -> bool {
+    (0..lines.len()).filter(|index| field.may_be_in(lines[*index])).any(|index| {
+        let below = &lines[index + 1..];
+        let column = cells(lines[index]).iter().position(|cell| field.is(cell));
+        let Some(column @ 1..) = column.filter(|_| is_head(below)) else { return false };
+        match rows(below)[..] {
+            [] => false,
+            [only] => cells(only).iter().take(column).any(|cell| cell.contains(".md)")),
+            _ => true,
+        }
+    })
+}
+
+/// Whether a row has the name in its first cell, as the header of a document has.
+pub(super) fn has_pair(lines: &[&str], field: &Field) -> bool {
+    lines.iter().any(|line| line.contains('|') && field.is(cells(line)[0]))
+}
+
+/// Whether these lines follow the head of a table.
+fn is_head(below: &[&str]) -> bool {
+    below.first().is_some_and(|next| next.contains('|') && is_rule(&next.replace(['|', ':', ' '], "")))
+}
+
+/// The rows among the lines below a head.
+fn rows<'a>(below: &[&'a str]) -> Vec<&'a str> {
+    below[1..].iter().copied().take_while(|line| line.contains('|')).collect()
+}
+
 fn is_column(cell: &str) -> bool {
     COLUMNS.contains(&cell.to_lowercase().as_str())
 }
@@ -65,17 +94,16 @@ fn in_next_cell(above: &[&str], line: &str, below: &[&str], field: &Field) -> Op
 fn in_row(line: &str, below: &[&str], field: &Field) -> Option<String> {
     let row = cells(line);
     let column = row.iter().position(|cell| field.is(cell)).filter(|_| line.contains('|'))?;
-    let is_head = below.first().is_some_and(|next| next.contains('|') && is_rule(&next.replace(['|', ':', ' '], "")));
     let beside = if column == 0 { row.get(1).map(|cell| words(cell)) } else { None };
     let is_pair = |beside: &String| row[2..].iter().all(|cell| cell.is_empty()) && !is_column(beside);
     if beside.as_ref().is_some_and(is_pair) {
         return beside;
     }
-    if !is_head {
+    if !is_head(below) {
         // The head of a table in AsciiDoc has no rule below it.
         return beside.filter(|beside| !is_column(beside));
     }
-    match below[1..].iter().take_while(|line| line.contains('|')).collect::<Vec<_>>().as_slice() {
+    match rows(below)[..] {
         [only] => cells(only).get(column).map(|cell| words(cell)),
         _ => None,
     }

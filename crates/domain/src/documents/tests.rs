@@ -458,3 +458,9 @@ fn a_fence_below_the_title_does_not_beat_a_section_and_a_short_underline_is_no_f
     );
     check(None, &["# Pods\n\nLike this:\n\n`````\nstatus: active\n`````\n"]);
 }
+
+#[test]
+fn a_status_below_the_word_title_is_no_title() {
+    check_title("a.md", Some("Title 7"), &["# Title 7\n\nStatus: Draft\n"]);
+    check_title("a.md", None, &["# Title\n\nStatus: Draft\n"]);
+}

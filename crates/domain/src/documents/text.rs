@@ -1,6 +1,7 @@
 //! From the bytes of a file to its text.
 
-use super::READ_BYTES_MAX;
+/// How much of a file is read.
+pub const READ_BYTES_MAX: usize = 256 << 10;
 
 /// The text with `\n` as its only line end. If the file was cut, so is its last line, which may end within a word.
 pub(super) fn decode(bytes: &[u8]) -> String {

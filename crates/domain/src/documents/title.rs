@@ -35,12 +35,11 @@ fn in_header(header: &[&str], field: &Field) -> Option<String> {
 /// A lower heading is the title only if no other is as high: else it begins the first section.
 fn opening_heading(prose: &Outline<'_>) -> Option<String> {
     let ((line, first), others) = prose.headings.split_first()?;
-    if first.name() == "title" {
-        return prose
-            .section_below(*line)
-            .iter()
-            .map(|line| words(line))
-            .find(|text| text.contains(char::is_alphabetic));
+    // A section *Title*, but not a document with the title *Title 7*.
+    if first.name() == "title" && !first.text.ends_with(char::is_numeric) {
+        let mut lines = prose.section_below(*line).iter().map(|line| words(line));
+        let text = lines.find(|text| text.contains(char::is_alphabetic))?;
+        return Some(text).filter(|text| !text.to_lowercase().starts_with("status:"));
     }
     let is_highest = first.level == 1 || others.iter().all(|(_, other)| other.level > first.level);
     let opens_document = first.level == 1 || *line < prose.header().len();

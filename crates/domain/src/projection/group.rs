@@ -28,7 +28,7 @@ enum Part {
 
 /// The group of a status: its words in lower case, up to the first qualifier. If no word is left, it is the status itself.
 pub fn status_group(status: &str) -> String {
-    let parts = parts(&without_emoji_codes(status).nfc().collect::<String>().to_lowercase());
+    let parts = parts(&without_emoji_codes(after_arrow(status)).nfc().collect::<String>().to_lowercase());
     let mut words: Vec<&str> = Vec::new();
     let mut rest = parts.iter().skip_while(|part| **part == Part::Punctuation);
     while let Some(Part::Word(word)) = rest.next() {
@@ -44,6 +44,13 @@ pub fn status_group(status: &str) -> String {
     let group = words.join(" ");
     let is_partial = rest.any(|part| matches!(part, Part::Word(word) if PARTLY.contains(&word.as_str())));
     if is_partial { format!("{group} (partially)") } else { group }
+}
+
+/// `Accepted` for `Proposed → Accepted`. In `Superseded → ADR 9`, the arrow begins a qualifier.
+fn after_arrow(status: &str) -> &str {
+    let Some((_, after)) = status.rsplit_once('→').or_else(|| status.rsplit_once("->")) else { return status };
+    let word = after.trim_start().split(|character: char| !character.is_alphabetic()).next().unwrap_or_default();
+    if word.ends_with("ed") || word.eq_ignore_ascii_case("final") { after } else { status }
 }
 
 fn begins_qualifier(word: &str, before: Option<&str>) -> bool {
@@ -112,7 +119,8 @@ mod tests {
             &["Accepted (2024-03-01)", "Accepted 2024-03-01", "Accepted - see ADR 4", "Accepted on 1 May"],
         );
         check("implemented", &["Implemented (Swift 5.9)", "Implemented in v2", "Implemented, since May"]);
-        check("superseded", &["Superceded by ADR 9", "superseded-by-0009"]);
+        check("superseded", &["Superceded by ADR 9", "superseded-by-0009", "Superseded → ADR 9"]);
+        check("accepted", &["Proposed → Accepted", "Draft -> Proposed -> Accepted (May)"]);
     }
 
     #[test]

@@ -98,9 +98,8 @@ fn fact(at: usize, act: &Act) -> Fact {
         resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
     });
     let status = (*variant != CALLBACK).then(|| format!("s-{id}-{variant}"));
-    let title = (id % 2 == 1).then(|| format!("Title {}", id % 4 + variant));
-    let url = (id % 3 == 2).then(|| format!("https://forge.example/{id}"));
-    let metadata = Metadata::parse(title, url).unwrap();
+    let title = matches!(id, 2 | 3 | 5).then(|| format!("Title {}", id % 3 + variant));
+    let metadata = Metadata::parse(title, matches!(id, 4 | 5).then(|| format!("https://forge.example/{id}"))).unwrap();
     let transition =
         Transition::parse_with_metadata("spec".into(), format!("t-{id}"), status, refs.collect(), metadata).unwrap();
     let author = Author::parse(format!("author-{at}")).unwrap();

@@ -27,6 +27,8 @@ pub(super) enum Reason<'a> {
     Change,
     /// The commit stands earlier than its date, as when that was in the future at its first post.
     OwnDate,
+    /// The commit has moved the file back to a name that the store had as removed or retired.
+    Move,
     /// It comes just after the transition with this id.
     Overrides(&'a str),
 }
@@ -37,6 +39,7 @@ impl<'a> Reason<'a> {
         match self {
             Self::Change => "",
             Self::OwnDate => "its own date",
+            Self::Move => "the move",
             Self::Overrides(id) => id,
         }
     }

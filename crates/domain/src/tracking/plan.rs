@@ -6,7 +6,6 @@ use super::commits::Line;
 use super::ids::{self, Reason};
 use super::stored::{StatusTransition, Stored};
 use super::timeline::{Change, Date, Timeline};
-use crate::projection::REMOVED;
 use crate::timestamp::UnixNanos;
 
 pub(super) const NANOSECOND: Duration = Duration::from_nanos(1);
@@ -137,19 +136,20 @@ impl Settling {
     /// A file that moves back to a name that the store has as `removed`, or has retired before the move, gets its status anew, at the move.
     fn post_at_move(&mut self) {
         let Some(revision) = self.timeline.arrival.clone() else { return };
-        let is_removal = |stored: &StatusTransition| stored.status == REMOVED && ids::is_of_track(&stored.id);
-        let was_removed = self.last_and_above().is_some_and(|(_, above)| above.iter().any(is_removal));
+        let is_removed = self.stored.is_removed() && self.stored.is_tracked();
         let was_retired = match (&self.stored.retired, revision.date) {
             (Some(retired), Date::Past(moved_at)) => self.stored.is_retired() && retired.at < moved_at,
             _ => false,
         };
-        if !was_removed && !was_retired {
+        let change = Change { revision, status: self.timeline.status().to_owned() };
+        let id = ids::of_status(&self.timeline.artifact, &change.revision.commit, &change.status, Reason::Move);
+        let is_posted = self.stored.find(&id).is_some();
+        if !is_posted && !is_removed && !was_retired {
             return;
         }
-        self.timeline.changes.push(Change { revision, status: self.timeline.status().to_owned() });
-        if let Some(at_move) = transitions(&self.timeline, None).pop().filter(|new| self.stored.find(&new.id).is_none())
-        {
-            self.post(at_move);
+        self.timeline.changes.push(change);
+        if !is_posted && let Some(at_move) = transitions(&self.timeline, None).pop() {
+            self.post(StatusTransition { id, ..at_move });
         }
     }
 

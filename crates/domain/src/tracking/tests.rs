@@ -359,3 +359,16 @@ fn a_pull_request_that_was_linked_does_not_keep_a_misread_status_alive() {
     assert_eq!(store.shown(), "a=draft@5");
     assert_eq!(right.on(&mut store).0, 0);
 }
+
+#[test]
+fn a_file_that_an_earlier_release_saw_leave_and_come_back_gets_the_date_of_its_status() {
+    let steps = [(1, "a=final"), (2, "a>B=final"), (9, "B>a=final")];
+    let mut without_moves = whole(&steps);
+    for change in without_moves.commits.iter_mut().flat_map(|commit| &mut commit.changes) {
+        change.moved_from = None;
+    }
+    let mut store = Store::after(&[without_moves]);
+    assert_eq!(store.shown(), "a=final@9");
+    whole(&steps).on(&mut store);
+    assert_eq!(store.shown(), "a=final@1");
+}

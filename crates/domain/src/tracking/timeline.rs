@@ -288,7 +288,13 @@ impl Files<'_> {
     }
 
     /// Returns the status that the artifact should have, or `None` if it keeps the one that it has.
-    fn note_file(&mut self, path: &[u8], Document { status, title }: Document, revision: &Revision) -> Option<String> {
+    fn note_file(&mut self, path: &[u8], document: Document, revision: &Revision) -> Option<String> {
+        let Document { mut status, title, is_index } = document;
+        // While an index had a single row, that row may have looked like its own status.
+        if is_index && is_front_page(path) {
+            self.changes.clear();
+            status = None;
+        }
         let before = self.file.take();
         let is_back = before.is_none();
         let unchanged = before.filter(|before| before.path == path && before.title == title);
@@ -309,6 +315,11 @@ impl Files<'_> {
             None => None,
         }
     }
+}
+
+fn is_front_page(path: &[u8]) -> bool {
+    let name = stem(path).rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    name.eq_ignore_ascii_case(b"readme") || name.eq_ignore_ascii_case(b"index")
 }
 
 /// A path without its extension. The dots that a name begins with are part of it.

@@ -19,6 +19,18 @@ const PATHSPECS_MAX: usize = 32;
 const DIFF_OPTIONS: [&str; 8] =
     ["--stdin", "-r", "-z", "--name-status", "--find-renames", "-l5000", "--diff-filter=R", "--no-relative"];
 
+const DOCUMENTS_ONLY: [&str; 9] = [
+    "--",
+    ":(top)*.md",
+    ":(top)*.mdx",
+    ":(top)*.rst",
+    ":(top)*.txt",
+    ":(top)*.adoc",
+    ":(top)*.yaml",
+    ":(top)*.toml",
+    ":(top)*.xml",
+];
+
 type Path = Vec<u8>;
 
 /// By commit: where each path was moved from.
@@ -65,7 +77,11 @@ impl FileLog {
         if pairs.is_empty() {
             return Ok(());
         }
-        let output = read_all(self.git("diff-tree").args(DIFF_OPTIONS).input(pairs)).await;
+        let mut output = read_all(self.git("diff-tree").args(DIFF_OPTIONS).input(pairs.clone())).await;
+        if output.is_err() {
+            // A clone with `--filter=blob:limit=1m` has all documents, but lacks a large program that the same commit deletes.
+            output = read_all(self.git("diff-tree").args(DIFF_OPTIONS).args(DOCUMENTS_ONLY).input(pairs)).await;
+        }
         let output = output
             .map_err(|error| ScmError::failed(format!("{error}. Files may be missing, {AS_IN_A_PARTIAL_CLONE}")))?;
         parse(&output, moves).ok_or_else(|| ScmError::failed("git diff-tree: its output has an unknown form"))

@@ -16,6 +16,7 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::{RecordError, decode, decode_first, encode, schema_of};
@@ -80,9 +81,6 @@ pub struct StoredRemoval {
 type Text<'a> = Cow<'a, str>;
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct StampV1(u64, u64);
-
-#[derive(Serialize, Deserialize)]
 struct FactV1<'a> {
     tenant: Text<'a>,
     first: StampV1,
@@ -139,18 +137,6 @@ struct FingerprintV1(#[serde(with = "compact")] Fingerprint);
 
 #[derive(Serialize, Deserialize)]
 struct LeafV1(u8, #[serde(with = "compact")] Fingerprint);
-
-impl From<Timestamp> for StampV1 {
-    fn from(stamp: Timestamp) -> Self {
-        Self(stamp.time.get(), stamp.node.number())
-    }
-}
-
-impl From<StampV1> for Timestamp {
-    fn from(StampV1(time, node): StampV1) -> Self {
-        Self { time: UnixNanos::new(time), node: NodeId::new(node) }
-    }
-}
 
 impl<'a> From<&'a Winner> for WinnerV1<'a> {
     fn from(winner: &'a Winner) -> Self {

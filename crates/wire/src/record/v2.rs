@@ -12,7 +12,8 @@ use plimsoll_domain::projection::{self, Projection, RefKey, RefState};
 use plimsoll_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::v1::{self, HeadV1, RefRowV1, StampV1};
+use super::stamp::StampV1;
+use super::v1::{self, HeadV1, RefRowV1};
 use super::v3::{self, HeadV3};
 use super::v4::{self, HeadV4};
 use super::{FORMAT_FRAMES, RecordError, body_of, decode, encode, is_v1, schema_of};

@@ -11,7 +11,7 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 use super::RecordError;
-use super::v1::StampV1;
+use super::stamp::{StampV1, place};
 use super::v2::StoredHead;
 
 pub(super) const SCHEMA: u8 = 3;
@@ -83,9 +83,4 @@ impl HeadV3 {
         }
         Ok(())
     }
-}
-
-pub(super) fn place(occurred_at: Option<u64>, stamp: Timestamp) -> Result<Place, RecordError> {
-    let occurred_at = occurred_at.map(UnixNanos::new);
-    Some(Place::new(occurred_at, stamp)).filter(|place| place.occurred_at() == occurred_at).ok_or(RecordError::Stamps)
 }

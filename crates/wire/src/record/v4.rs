@@ -11,8 +11,7 @@ use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::RecordError;
-use super::v1::StampV1;
-use super::v3::place;
+use super::stamp::{StampV1, place};
 
 pub(super) const SCHEMA: u8 = 4;
 

@@ -27,12 +27,12 @@ fn a_document_keeps_its_history_through_moves_from_outside_the_pathspecs() {
     project.write("review/queues.txt", &adr("Queues", "Accepted"));
     project.commit(&[]);
     project.write("adr/README.md", "");
-    project.git(&["mv", "review/queues.txt", "adr/7.md"]);
+    project.git(&["mv", "review/queues.txt", "adr/queues.md"]);
     project.git(&[&["mv"], &others.iter().map(String::as_str).collect::<Vec<_>>()[..], &["adr"]].concat());
     project.commit(&[]);
     assert_eq!(project.track_in(&project.root().join("adr"), &["."]).json()["artifacts"], 41);
-    assert_eq!(project.history("adr/7", "status"), ["Proposed", "Accepted"]);
-    assert_eq!(get(&project, "adr/7")["since"], "2020-01-01T00:01:00.000000000+00:00");
+    assert_eq!(project.history("adr/queues", "status"), ["Proposed", "Accepted"]);
+    assert_eq!(get(&project, "adr/queues")["since"], "2020-01-01T00:01:00.000000000+00:00");
     assert_eq!(get(&project, "adr/39")["since"], "2020-01-01T00:00:00.000000000+00:00");
     assert_eq!(project.statuses().len(), 41);
 }
@@ -143,4 +143,40 @@ fn a_run_on_a_branch_that_is_not_merged_warns_unless_it_names_that_branch() {
     assert_eq!(warns(&["--branch", "idea"]), [""; 0]);
     git(&["reset", "--hard", "origin/main"]);
     assert_eq!(warns(&[]), [""; 0]);
+}
+
+#[test]
+fn moves_are_followed_in_a_clone_that_lacks_a_large_file_of_the_same_commit() {
+    let project = Project::new();
+    let text = adr("Queues", "Accepted") + &"A line that stays as it is.\n".repeat(20);
+    project.write("drafts/queues.md", &text);
+    project.write("tool", &"a large program\n".repeat(40));
+    project.commit(&[]);
+    let blob =
+        plimsoll_tests::machine::command("git", &["-C", project.root().to_str().unwrap(), "rev-parse", "HEAD:tool"])
+            .unwrap();
+    project.git(&["rm", "tool", "drafts/queues.md"]);
+    project.write("adr/queues.md", &(text + "One more line.\n"));
+    project.commit(&[]);
+    let (folder, name) = blob.trim().split_at(2);
+    std::fs::remove_file(project.root().join(".git/objects").join(folder).join(name)).unwrap();
+    project.track_all(&["adr"]);
+    assert_eq!(get(&project, "adr/queues")["since"], "2020-01-01T00:00:00.000000000+00:00");
+}
+
+#[test]
+fn an_index_is_no_document_although_it_began_with_a_single_row() {
+    let project = Project::new();
+    let first = "# Decisions\n\n| ADR | Status |\n|---|---|\n| 1 | Accepted |\n";
+    project.write("adr/README.md", first);
+    project.write("linked/index.md", &first.replace("| 1 |", "| [1](1.md) |"));
+    project.write(
+        "keps/7/README.md",
+        "# Queues\n\n| Status | Draft |\n|---|---|\n\n| Task | Status |\n|---|---|\n| a | done |\n| b | open |\n",
+    );
+    project.commit(&[]);
+    project.write("adr/README.md", &format!("{first}| 2 | Proposed |\n"));
+    project.commit(&[]);
+    project.track_all(&["."]);
+    assert_eq!(project.statuses(), ["keps/7/README=Draft"]);
 }

@@ -6,7 +6,7 @@ use plimsoll_domain::tracking::{Cause, Difference, MetadataTransition, Skipped, 
 use serde::Serialize;
 use serde_json::json;
 
-use super::TrackArguments;
+use super::arguments::TrackArguments;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
 use crate::printer::{Lines, Printer, shell_word};

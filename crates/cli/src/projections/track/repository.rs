@@ -7,7 +7,7 @@ use plimsoll_domain::tracking::{BlobId, Documents, FileCommit, Line, Links, Nami
 use plimsoll_node::platform::system_time;
 use plimsoll_scm::{FileLog, Origin, ScmError};
 
-use super::TrackArguments;
+use super::arguments::TrackArguments;
 use super::report::{Progress, Report};
 use crate::failure::Failure;
 use crate::printer::shell_word;

@@ -12,7 +12,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
     match (method, path.split('/').nth(1).unwrap()) {
         ("DELETE", "projection" | "projections") => &["write"],
         ("POST", "projections") if path != "/projections/cursors" => &["write", "projections:write"],
-        (_, "projection" | "projections" | "conflicts" | "statuses" | "retirements" | "nodes") => {
+        (_, "projection" | "projections" | "conflicts" | "statuses" | "status-groups" | "retirements" | "nodes") => {
             &["read", "projections:read"]
         }
         (_, "client") => &SCOPES[..5],

@@ -97,7 +97,7 @@ async fn a_projection_is_whole() {
     assert_eq!(
         answer.json(),
         json!({"artifact_id": "a", "status": "done", "transition_id": "t-2", "committed_version": token,
-            "produced_refs": [pending("k-1"), resolved("k-2", 5)], "updated_at": &token[..35]}),
+            "produced_refs": [pending("k-1"), resolved("k-2", 5)], "updated_at": &token[..35], "since": &token[..35]}),
     );
     assert_eq!(answer.header("etag"), quoted(&token));
     let held = node.send(get("/projections/a").header("if-none-match", &quoted(&token))).await;

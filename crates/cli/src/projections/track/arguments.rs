@@ -1,0 +1,43 @@
+//! The arguments of `plimsoll track`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::Args;
+use plimsoll_domain::documents::Field;
+use plimsoll_domain::tracking::Links;
+
+use crate::options::AckArguments;
+
+#[derive(Debug, Args)]
+pub(crate) struct TrackArguments {
+    /// The files, as pathspecs of git. Quote them, so that they also match deleted files.
+    #[arg(required = true, value_name = "PATHSPEC")]
+    pub(super) pathspecs: Vec<OsString>,
+    /// A folder of a clone, or a bare repository. Pathspecs are relative to it.
+    #[arg(long, default_value = ".", value_name = "PATH")]
+    pub(super) repository: PathBuf,
+    /// The branch, tag or commit whose first-parent line is read. The default is HEAD.
+    #[arg(long, value_name = "NAME")]
+    pub(super) branch: Option<String>,
+    /// What each artifact id begins with, such as web/.
+    #[arg(long, value_name = "TEXT")]
+    pub(super) prefix: Option<String>,
+    /// The name of the field, heading or table row that has the status. The default is status, or state or stage if more documents have that.
+    #[arg(long, value_name = "NAME", value_parser = Field::parse)]
+    pub(super) field: Option<Field>,
+    /// Where people read a file, such as `https://git.example/web/src/{path}`. The default is its page at the forge of the clone's remote.
+    #[arg(long, value_name = "URL", value_parser = Links::parse)]
+    pub(super) link: Option<Links>,
+    /// Correct what an earlier run has posted from another history or remote, as after a force push.
+    #[arg(long)]
+    pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) replication: AckArguments,
+    /// Show what would be posted, and post nothing.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Also name the templates, the files without a status, and the new transitions.
+    #[arg(long)]
+    pub(super) verbose: bool,
+}

@@ -1,0 +1,28 @@
+//! The syntaxes that documents are written in.
+
+/// The syntax of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Format {
+    /// Markdown, reStructuredText, or anything else.
+    Text,
+    AsciiDoc,
+    Yaml,
+    Toml,
+    Json,
+    Xml,
+}
+
+impl Format {
+    /// By the extension of a path.
+    pub fn of(path: &[u8]) -> Self {
+        let extension = path.rsplit(|byte| *byte == b'.').next().unwrap_or_default();
+        match extension.to_ascii_lowercase().as_slice() {
+            b"adoc" | b"asciidoc" | b"asc" => Self::AsciiDoc,
+            b"yaml" | b"yml" => Self::Yaml,
+            b"toml" => Self::Toml,
+            b"json" => Self::Json,
+            b"xml" => Self::Xml,
+            _ => Self::Text,
+        }
+    }
+}
