@@ -232,11 +232,11 @@ impl History for Counting<'_> {
 #[test]
 fn a_replay_reads_the_history_a_few_times_and_not_for_each_transition() {
     const TRANSITIONS: u8 = 100;
-    // Each has a ref of its own, and one that all of them repeat.
+    // Each has a ref of its own, and one that all of them repeat. Ids from 10 on have no title, which has a winner of its own.
     let at = |first: usize, id: u8, time| {
         fact(
             first + 2 * usize::from(id),
-            &Act::Transition { id, variant: 0, refs: vec![(id, Some(1)), (TRANSITIONS, Some(1))], time },
+            &Act::Transition { id: id + 10, variant: 0, refs: vec![(id, Some(1)), (TRANSITIONS, Some(1))], time },
         )
     };
     let earlier_stamps: Vec<Fact> = (0..TRANSITIONS).map(|id| at(400, id, None)).collect();
