@@ -13,6 +13,7 @@ pub(crate) mod failure_detector;
 pub mod handing_on;
 pub mod leaving;
 pub(crate) mod ledger_links;
+mod ledger_members;
 pub(crate) mod link_pool;
 pub(crate) mod probing;
 pub(crate) mod reconnecting;

@@ -92,3 +92,20 @@ fn a_cluster_with_only_projections_needs_no_ledger() {
     }
     until("a node leaves", || ask(&cluster, 3, ("POST", "/cluster/leave"), &[], &Value::Null).status == 204);
 }
+
+#[test]
+fn a_node_with_only_projections_forgets_no_voter_while_it_reaches_no_ledger() {
+    let Some(cluster) = cluster("all voters are down", &["eu", "us", "ap"], &[]) else { return };
+    cluster.start_all();
+    form(&cluster);
+    let path = format!("/cluster/members/{}", cluster.status(3)["node_id"].as_str().unwrap());
+    until("the first node has heard that all can vote", || cluster.status(1)["ledger"]["absent_voters"].is_null());
+    cluster.kill(2);
+    cluster.kill(3);
+    cluster.stop(1);
+    cluster.start_with_arguments(1, &ONLY_PROJECTIONS);
+
+    let forget = || ask(&cluster, 1, ("DELETE", &path), &[], &Value::Null);
+    until("the member is down", || forget().problem() != "member-connected");
+    assert_eq!(forget().problem(), "quorum-at-risk");
+}

@@ -32,6 +32,11 @@ pub enum QuorumRisk {
         "the ledger is closed on this node, so it cannot hand over its vote. Restart it first, or stop it and forget it"
     )]
     Closed,
+    #[error(
+        "the member may vote in the ledger, and no member that runs the ledger answers. Start one, without --only projections, and \
+         try again"
+    )]
+    NoLedgerMember,
 }
 
 /// Checks that this node can leave.
@@ -57,10 +62,13 @@ pub(crate) async fn check_leave(ledger: &Consensus) -> Result<(), QuorumRisk> {
 }
 
 /// Checks that a member which is down can be forgotten. A forgotten voter never comes back, so the others must have a quorum without it.
+///
+/// `may_vote` says whether the member is known to run the ledger. That decides if this node has no ledger, and reaches none.
 pub(crate) async fn check_forget(
     peers: &dyn Peers,
     ledger: Option<&Consensus>,
     node: NodeId,
+    may_vote: bool,
 ) -> Result<(), QuorumRisk> {
     let own = ledger.and_then(|ledger| Some((ledger, ledger.shared.seat.get()?)));
     if let Some((ledger, seat)) = own.as_ref().filter(|(_, seat)| seat.takes_part() && seat.is_admitted()) {
@@ -72,7 +80,10 @@ pub(crate) async fn check_forget(
     // This node may be the only one without a leader, or have no part in the ledger.
     let ask = |(member, _)| timeout(peers.timing().quorum, peer_status::ask(peers, member));
     let statuses = Vec::from_iter(join_all(peers.members().into_iter().map(ask)).await.into_iter().flatten().flatten());
+    if may_vote && ledger.is_none() && statuses.is_empty() {
+        return Err(QuorumRisk::NoLedgerMember);
+    }
     let has_ledger = own.is_some() || statuses.iter().any(|peer| peer.seat.is_some());
-    let has_leader = statuses.iter().any(|peer| peer.leader == Some(peer.node));
+    let has_leader = statuses.iter().any(|peer| peer.leader == Some(peer.node) && peer.node != node);
     if has_ledger && !has_leader { Err(QuorumRisk::NoQuorum) } else { Ok(()) }
 }

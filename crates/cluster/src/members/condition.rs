@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use crate::consensus::WeakConsensus;
 use crate::context::Context;
+use crate::members::ledger_members;
 use crate::net::link::Link;
 
 /// The interval is this much for each member, and at least [`INTERVAL_MIN`]. So a node sends one question a second at most.
@@ -45,6 +46,10 @@ pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) ->
     loop {
         if let Ok(condition) = link.ask_for("condition", Vec::new(), ANSWER_TIME_MAX, decode_condition).await {
             context.roster.update(node, |peer| peer.condition = condition);
+            let may_be_starting = condition.is_out_of_ledger && interval < INTERVAL_MIN;
+            if !may_be_starting {
+                ledger_members::record(context, node, !condition.is_out_of_ledger).await;
+            }
         }
         sleep(interval).await;
         interval = (interval * 2).min(INTERVAL_MIN.max(INTERVAL_PER_MEMBER * context.roster.size()));

@@ -14,6 +14,7 @@ use crate::consensus::{QuorumRisk, WeakConsensus, check_forget, check_leave};
 use crate::context::Context;
 use crate::members::failure_detector::input::Input;
 use crate::members::ledger_links::LedgerLinks;
+use crate::members::ledger_members;
 use crate::members::roster::{Liveness, Peer};
 use crate::members::roster_sync::{EXCHANGE_TIME_MAX, store};
 
@@ -165,18 +166,23 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
 
 /// Marks a dead member as gone, so that no node waits for it any more.
 pub(crate) async fn forget(context: &Arc<Context>, node: NodeId) -> Result<(), LeaveError> {
-    let is_alive = |peer: &Peer| peer.link.is_some() || (peer.liveness != Liveness::Down && !peer.is_replaced);
-    let found = context.roster.peer(node, |peer| (peer.entry.clone(), is_alive(peer)));
-    let entry = match found {
-        None => return Err(LeaveError::NoSuchMember(node)),
-        Some((_, true)) => return Err(LeaveError::Connected(node)),
-        Some((entry, false)) => entry,
-    };
-    if !entry.gone {
+    if !entry_if_down(context, node)?.gone {
         let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
-        check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node).await?;
+        let may_vote = ledger_members::contains(context, node);
+        check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node, may_vote).await?;
     }
+    // The check can take seconds. The member may have come back meanwhile, and be the reason why there is a quorum.
+    let entry = entry_if_down(context, node)?;
     context.merge_roster([RosterEntry { gone: true, ..entry }]);
     tracing::info!(peer = %node, "removed a member: it can rejoin only as a new node");
     Ok(store(context).await?)
+}
+
+fn entry_if_down(context: &Context, node: NodeId) -> Result<RosterEntry, LeaveError> {
+    let is_alive = |peer: &Peer| peer.link.is_some() || (peer.liveness != Liveness::Down && !peer.is_replaced);
+    match context.roster.peer(node, |peer| (peer.entry.clone(), is_alive(peer))) {
+        None => Err(LeaveError::NoSuchMember(node)),
+        Some((_, true)) => Err(LeaveError::Connected(node)),
+        Some((entry, false)) => Ok(entry),
+    }
 }

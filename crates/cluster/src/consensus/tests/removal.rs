@@ -4,7 +4,7 @@ use super::*;
 
 impl Net {
     async fn check_forget(&self, asked: &Node, node: NodeId) -> Result<(), QuorumRisk> {
-        check_forget(&NodePeers(self.clone(), asked.id), Some(&asked.consensus), node).await
+        check_forget(&NodePeers(self.clone(), asked.id), Some(&asked.consensus), node, true).await
     }
 
     async fn leave(&self, node: &Node) -> Result<(), QuorumRisk> {
@@ -61,7 +61,27 @@ async fn a_voter_is_forgotten_only_while_the_others_have_a_quorum() {
     assert_eq!(net.leave(&nodes[0]).await, Err(QuorumRisk::NoQuorum));
     assert_eq!(net.check_forget(&nodes[0], NodeId::new(9)).await, Ok(()), "it has no vote");
     let without_ledger = NodePeers(net.clone(), NodeId::new(9));
-    assert_eq!(check_forget(&without_ledger, None, nodes[2].id).await, Err(QuorumRisk::NoQuorum));
+    assert_eq!(check_forget(&without_ledger, None, nodes[2].id, true).await, Err(QuorumRisk::NoQuorum));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_reaches_no_ledger_forgets_only_members_that_run_none() {
+    let net = Net::default();
+    let nodes = net.by_role().await;
+    for node in &nodes {
+        net.cut(node.id);
+    }
+    let without_ledger = NodePeers(net.clone(), NodeId::new(9));
+    assert_eq!(check_forget(&without_ledger, None, nodes[2].id, true).await, Err(QuorumRisk::NoLedgerMember));
+    assert_eq!(check_forget(&without_ledger, None, NodeId::new(8), false).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_has_come_back_is_no_quorum_for_its_own_removal() {
+    let net = Net::default();
+    let nodes = net.by_role().await;
+    let without_ledger = NodePeers(net.clone(), NodeId::new(9));
+    assert_eq!(check_forget(&without_ledger, None, nodes[0].id, true).await, Err(QuorumRisk::NoQuorum));
 }
 
 #[tokio::test(start_paused = true)]
