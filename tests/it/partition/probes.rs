@@ -37,7 +37,7 @@ fn the_first_look_after_a_cut_finds_the_region_silent() {
 fn probes_are_shared_and_run_only_while_somebody_looks() {
     let Some(cluster) = cluster("shared probes", &["eu", "us", "ap"], &[]) else { return };
     cluster.start_all();
-    assert_eq!(cluster.status(1)["state"], "ready");
+    until("the node is ready", || cluster.status(1)["state"] == "ready");
     assert_eq!(probes_sent(&cluster), 0);
     let begun = Instant::now();
     for _ in 0..50 {
