@@ -32,7 +32,7 @@ test("changes at another node appear without a reload, and leave the reader's wo
   await tab.getByRole("link", { name: "spec-b" }).focus();
   await us.post("spec-a", "approved");
   await ap.post("spec-b", "merged");
-  await shows(tab, [/spec-a\s+approved/, /spec-b\s+merged/], "tbody");
+  await shows(tab, [/^spec-a\s*approved/, /^spec-b\s*merged/], "tbody tr");
   assert.equal(await tab.locator("[name=search]").inputValue(), "half a wo");
   assert.equal(await tab.evaluate(() => document.activeElement.textContent), "spec-b");
   await us.call("DELETE", "/projections/spec-a");

@@ -104,16 +104,17 @@ test("a search goes to what it finds, and an artifact with several pull requests
 });
 
 test("filters offer what exists, and have an address", async () => {
-  for (const [list, choice, search, rows] of [
-    ["artifacts", "blocked_by_security_review", "ОПЛАТА", [NAMES[0]]],
-    ["packages", "ci/docs", "ACME/web", ["manual"]],
+  for (const [list, choice, search, button, rows] of [
+    ["artifacts", "blocked_by_security_review", "ОПЛАТА", "Search", [NAMES[0]]],
+    ["packages", "ci/docs", "ACME/web", "Filter", ["manual"]],
   ]) {
     await tab.goto(`${eu.url}/console/${list}`);
     await tab.getByRole("combobox").selectOption(choice);
     await tab.locator("[name=search]").fill(search);
-    await Promise.all([tab.waitForEvent("load"), tab.getByRole("button", { name: "Filter" }).click()]);
+    await Promise.all([tab.waitForEvent("load"), tab.getByRole("button", { name: button }).click()]);
     await tab.reload();
-    assert.deepEqual(await tab.locator("main li a").allInnerTexts(), rows);
+    const links = tab.locator(list === "artifacts" ? "tbody th a" : "main li a");
+    assert.deepEqual(await links.allInnerTexts(), rows);
     assert.equal(await tab.getByRole("combobox").inputValue(), choice);
   }
 });

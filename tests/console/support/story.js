@@ -124,7 +124,7 @@ export function views({ site, red }) {
     environment: ["/console/environment?name=eu-production", "Brought 1 change", "with the package site"],
     compare: ["/console/compare?from=us-production&to=main", "5 changes arriving", SCRIPT],
     artifacts: ["/console/artifacts", ...NAMES, LONG_NAME, SCRIPT],
-    "artifacts-none": ["/console/artifacts?status=approved&search=login", "No artifact matches"],
+    "artifacts-none": ["/console/artifacts?status=approved&search=login", "No artifact has login in its title"],
     artifact: ["/console/artifact?id=specs/watch", "approved, with acme/web#3", "the same"],
     "artifact-late": [
       "/console/artifact?id=specs/late",
