@@ -27,6 +27,9 @@ use crate::projections::plane::ProjectionPlane;
 /// The most spellings that are listed for a group.
 const SPELLINGS_MAX: usize = 10;
 
+/// A group can be longer than its status, which has 64 bytes at most: it may end with `(partially)`.
+const GROUP_CHARACTERS_MAX: usize = 128;
+
 const TOO_MANY: &str = "cannot be by since for more than 250,000 artifacts: narrow the prefix, or order by id";
 
 parameters! {
@@ -75,7 +78,10 @@ impl Order {
 }
 
 fn group(text: &str) -> Result<String, &'static str> {
-    if text.is_empty() { Err("must not be empty") } else { Ok(status_group(text)) }
+    if text.is_empty() || text.chars().count() > GROUP_CHARACTERS_MAX {
+        return Err("must have 1 to 128 characters");
+    }
+    Ok(status_group(text))
 }
 
 fn search_term(text: &str) -> Result<SearchTerm, ApiError> {
