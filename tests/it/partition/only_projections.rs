@@ -99,7 +99,9 @@ fn a_node_with_only_projections_forgets_no_voter_while_it_reaches_no_ledger() {
     cluster.start_all();
     form(&cluster);
     let path = format!("/cluster/members/{}", cluster.status(3)["node_id"].as_str().unwrap());
-    until("the first node has heard that all can vote", || cluster.status(1)["ledger"]["absent_voters"].is_null());
+    until("the first node knows of the seat", || {
+        cluster.log(1).matches("a member has a seat in the ledger").count() >= 2
+    });
     cluster.kill(2);
     cluster.kill(3);
     cluster.stop(1);

@@ -33,8 +33,8 @@ pub enum QuorumRisk {
     )]
     Closed,
     #[error(
-        "the member may vote in the ledger, and no member that runs the ledger answers. Start one, without --only projections, and \
-         try again"
+        "the member may vote in the ledger, and no member that has the ledger answers. Start them, without --only projections. If \
+         all are lost for good, start a new node with an empty data directory, and forget them there"
     )]
     NoLedgerMember,
 }
@@ -63,12 +63,12 @@ pub(crate) async fn check_leave(ledger: &Consensus) -> Result<(), QuorumRisk> {
 
 /// Checks that a member which is down can be forgotten. A forgotten voter never comes back, so the others must have a quorum without it.
 ///
-/// `may_vote` says whether the member is known to run the ledger. That decides if this node has no ledger, and reaches none.
+/// `has_seat` says whether the member is known to have a seat. Then there is a ledger, even if no member that answers knows of it.
 pub(crate) async fn check_forget(
     peers: &dyn Peers,
     ledger: Option<&Consensus>,
     node: NodeId,
-    may_vote: bool,
+    has_seat: bool,
 ) -> Result<(), QuorumRisk> {
     let own = ledger.and_then(|ledger| Some((ledger, ledger.shared.seat.get()?)));
     if let Some((ledger, seat)) = own.as_ref().filter(|(_, seat)| seat.takes_part() && seat.is_admitted()) {
@@ -80,10 +80,13 @@ pub(crate) async fn check_forget(
     // This node may be the only one without a leader, or have no part in the ledger.
     let ask = |(member, _)| timeout(peers.timing().quorum, peer_status::ask(peers, member));
     let statuses = Vec::from_iter(join_all(peers.members().into_iter().map(ask)).await.into_iter().flatten().flatten());
-    if may_vote && ledger.is_none() && statuses.is_empty() {
-        return Err(QuorumRisk::NoLedgerMember);
+    if statuses.iter().any(|peer| peer.leader == Some(peer.node) && peer.node != node) {
+        Ok(())
+    } else if own.is_some() || statuses.iter().any(|peer| peer.seat.is_some()) {
+        Err(QuorumRisk::NoQuorum)
+    } else if has_seat {
+        Err(QuorumRisk::NoLedgerMember)
+    } else {
+        Ok(())
     }
-    let has_ledger = own.is_some() || statuses.iter().any(|peer| peer.seat.is_some());
-    let has_leader = statuses.iter().any(|peer| peer.leader == Some(peer.node) && peer.node != node);
-    if has_ledger && !has_leader { Err(QuorumRisk::NoQuorum) } else { Ok(()) }
 }

@@ -1,7 +1,6 @@
 //! Asks each member what it cannot do, and answers that question. A member that is fenced or has no ledger looks healthy otherwise.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
@@ -37,19 +36,17 @@ pub(crate) fn answer(context: &Context) -> Vec<u8> {
     encode_condition(Condition { refuses_posts, is_out_of_ledger })
 }
 
-/// Keeps the roster's copy of a member's condition current.
+/// Keeps the roster's copy of a member's condition current, and finds out whether the member has a seat in the ledger.
 pub(crate) async fn keep_asking(context: &Context, link: &Link, node: NodeId) -> Infallible {
-    if link.version() < TELLS_CONDITION {
-        return pending().await;
-    }
     let mut interval = FIRST_INTERVAL;
     loop {
-        if let Ok(condition) = link.ask_for("condition", Vec::new(), ANSWER_TIME_MAX, decode_condition).await {
+        if link.version() >= TELLS_CONDITION
+            && let Ok(condition) = link.ask_for("condition", Vec::new(), ANSWER_TIME_MAX, decode_condition).await
+        {
             context.roster.update(node, |peer| peer.condition = condition);
-            let may_be_starting = condition.is_out_of_ledger && interval < INTERVAL_MIN;
-            if !may_be_starting {
-                ledger_members::record(context, node, !condition.is_out_of_ledger).await;
-            }
+        }
+        if context.roster.peer(node, |peer| peer.condition.is_out_of_ledger) == Some(false) {
+            ledger_members::learn(context, link, node).await;
         }
         sleep(interval).await;
         interval = (interval * 2).min(INTERVAL_MIN.max(INTERVAL_PER_MEMBER * context.roster.size()));

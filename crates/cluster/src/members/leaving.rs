@@ -166,13 +166,15 @@ async fn is_fetched(context: &Context, patience: Duration) -> bool {
 
 /// Marks a dead member as gone, so that no node waits for it any more.
 pub(crate) async fn forget(context: &Arc<Context>, node: NodeId) -> Result<(), LeaveError> {
+    let mut checked = Ok(());
     if !entry_if_down(context, node)?.gone {
         let ledger = context.ledger.get().and_then(WeakConsensus::upgrade);
-        let may_vote = ledger_members::contains(context, node);
-        check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node, may_vote).await?;
+        let has_seat = ledger_members::contains(context, node);
+        checked = check_forget(&LedgerLinks::new(Arc::clone(context)), ledger.as_ref(), node, has_seat).await;
     }
     // The check can take seconds. The member may have come back meanwhile, and be the reason why there is a quorum.
     let entry = entry_if_down(context, node)?;
+    checked?;
     context.merge_roster([RosterEntry { gone: true, ..entry }]);
     tracing::info!(peer = %node, "removed a member: it can rejoin only as a new node");
     Ok(store(context).await?)

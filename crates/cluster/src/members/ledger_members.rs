@@ -1,26 +1,38 @@
-//! Remembers on disk which members run the ledger. With `--only projections`, a node has no ledger that could tell it who may vote.
+//! Remembers on disk which members have a seat in the ledger. With `--only projections`, a node has no ledger that could tell it.
+//!
+//! A note is never removed: a voter stays a voter while its disk is full, or while it runs only projections.
+
+use std::time::Duration;
 
 use plimsoll_domain::id::NodeId;
+use plimsoll_wire::peer::HAS_LEDGER;
+use plimsoll_wire::peer::ledger::{Answer, Question, decode_answer, encode_question};
 
 use crate::context::Context;
+use crate::net::link::Link;
+
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 fn note_name(member: NodeId) -> String {
-    format!("runs-ledger-{member}")
+    format!("has-seat-{member}")
 }
 
-/// Whether the member ran the ledger when this node last heard from it. A store that cannot be read counts as yes, the safe answer.
+/// Whether the member has ever told this node of a seat. A store that cannot be read counts as yes, the safe answer.
 pub(crate) fn contains(context: &Context, member: NodeId) -> bool {
     !matches!(context.projections.note(&note_name(member)), Ok(None))
 }
 
-/// Stores whether the member runs the ledger, if that has changed. After a failed write, the member's next answer tries again.
-pub(crate) async fn record(context: &Context, member: NodeId, runs_ledger: bool) {
-    if contains(context, member) == runs_ledger {
+/// Asks the member for its seat, unless that is known. After any failure, the next call asks again.
+pub(crate) async fn learn(context: &Context, link: &Link, member: NodeId) {
+    if link.version() < HAS_LEDGER || contains(context, member) {
         return;
     }
-    let name = note_name(member);
-    let note = if runs_ledger { Some(vec![1]) } else { None };
-    if let Err(error) = context.projections.change_notes(vec![(&name, note)]).await {
-        tracing::debug!(peer = %member, %error, "cannot store whether a member runs the ledger");
+    let answer = link.ask_for("ledger", encode_question(&Question::Standing), ANSWER_TIME_MAX, decode_answer).await;
+    if !matches!(answer, Ok(Answer::Standing { seat: Some(_), .. })) {
+        return;
+    }
+    match context.projections.set_notes(vec![(&note_name(member), vec![1])]).await {
+        Ok(()) => tracing::info!(peer = %member, "a member has a seat in the ledger"),
+        Err(error) => tracing::debug!(peer = %member, %error, "cannot store the seat of a member"),
     }
 }

@@ -65,7 +65,7 @@ async fn a_voter_is_forgotten_only_while_the_others_have_a_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_reaches_no_ledger_forgets_only_members_that_run_none() {
+async fn a_node_that_reaches_no_ledger_forgets_only_members_without_a_seat() {
     let net = Net::default();
     let nodes = net.by_role().await;
     for node in &nodes {
@@ -74,6 +74,10 @@ async fn a_node_that_reaches_no_ledger_forgets_only_members_that_run_none() {
     let without_ledger = NodePeers(net.clone(), NodeId::new(9));
     assert_eq!(check_forget(&without_ledger, None, nodes[2].id, true).await, Err(QuorumRisk::NoLedgerMember));
     assert_eq!(check_forget(&without_ledger, None, NodeId::new(8), false).await, Ok(()));
+
+    let seatless = net.start(4, Memory::new(), false).await;
+    assert_eq!(check_forget(&without_ledger, None, nodes[2].id, true).await, Err(QuorumRisk::NoLedgerMember));
+    assert_eq!(net.check_forget(&seatless, nodes[2].id).await, Err(QuorumRisk::NoLedgerMember));
 }
 
 #[tokio::test(start_paused = true)]
