@@ -1,8 +1,9 @@
 //! What the follower of the change feed knows, and the invariant *followed*: wherever it goes on, it misses nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::projection::Token;
+use plimsoll_domain::timestamp::Timestamp;
 
 /// An artifact as a node has told it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,10 +22,38 @@ pub(crate) struct Followed {
     pub(crate) versions: Versions,
     /// The time of the latest fact that its node had when it began, in nanoseconds. The list leaves out what was retired by then.
     pub(crate) listed_at: u64,
+    /// By artifact: the posts that have nothing but a title. They change the version of a retired artifact, and make no event for it.
+    titles: BTreeMap<String, TitlePosts>,
     pub(crate) broken: Vec<String>,
 }
 
+/// What the clients know about the stamps of an artifact's titles.
+#[derive(Debug, Clone, Default)]
+struct TitlePosts {
+    stamps: BTreeSet<Timestamp>,
+    /// A post without an answer may have got any stamp.
+    unanswered: u32,
+}
+
 impl Followed {
+    /// A client is about to post nothing but a title.
+    pub(crate) fn title_sent(&mut self, artifact: &str) {
+        self.titles.entry(artifact.to_owned()).or_default().unanswered += 1;
+    }
+
+    /// A node has accepted such a post. A repeated post has no stamp of its own.
+    pub(crate) fn title_accepted(&mut self, artifact: &str, stamp: Option<Timestamp>) {
+        let posts = self.titles.get_mut(artifact).expect("the title was sent");
+        posts.unanswered -= 1;
+        posts.stamps.extend(stamp);
+    }
+
+    /// Whether the feed owes no event for a version, because a title may have made it while the artifact was retired.
+    fn is_silent(&self, artifact: &str, version: Version) -> bool {
+        let Some(posts) = self.titles.get(artifact) else { return false };
+        version.is_retired && (posts.unanswered > 0 || posts.stamps.contains(&version.token.stamp))
+    }
+
     /// Applies an event as the manual says.
     pub(crate) fn hear(&mut self, artifact: String, version: Version) {
         let known = self.versions.entry(artifact).or_insert(version);
@@ -39,7 +68,7 @@ impl Followed {
             Some(known) => known.token.is_older_than(version.token),
             None => version.token.updated_at().get() > self.listed_at,
         };
-        let missed = shown.iter().find(is_missed);
+        let missed = shown.iter().filter(is_missed).find(|(artifact, version)| !self.is_silent(artifact, **version));
         self.broken.extend(missed.map(|(artifact, version)| {
             format!("the feed of n{node} has left out {artifact} at {}, after a switch of nodes", version.token)
         }));
@@ -63,7 +92,7 @@ impl Followed {
 #[cfg(test)]
 mod tests {
     use plimsoll_domain::id::NodeId;
-    use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+    use plimsoll_domain::timestamp::UnixNanos;
 
     use super::*;
 
@@ -97,5 +126,27 @@ mod tests {
             (0, 1),
             "a node that is behind may show what was retired before the list"
         );
+    }
+
+    #[test]
+    fn only_the_version_that_a_title_gives_a_retired_artifact_needs_no_event() {
+        let retired = |time| Version { is_retired: true, ..version(time, 1) };
+        let is_missed = |followed: &Followed, shown: Version| {
+            let mut followed = followed.clone();
+            followed.check_not_behind(1, &Versions::from([("a".into(), shown)]));
+            !followed.broken.is_empty()
+        };
+        let mut followed = Followed::default();
+        followed.hear("a".into(), retired(5));
+        followed.title_sent("b");
+        assert!(is_missed(&followed, retired(6)), "the title is for another artifact");
+
+        followed.title_sent("a");
+        assert!(!is_missed(&followed, retired(7)), "the stamp of the title is not known yet");
+
+        followed.title_accepted("a", Some(retired(6).token.stamp));
+        assert!(!is_missed(&followed, retired(6)));
+        assert!(is_missed(&followed, retired(7)), "this is not the stamp of the title");
+        assert!(is_missed(&followed, version(6, 1)), "a title makes an event for an artifact that is not retired");
     }
 }

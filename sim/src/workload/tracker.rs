@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::Method;
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
 use self::script::{Action, Script};
 use super::{Clients, Pace, now, reader};
-use crate::client::{Asking, ask};
+use crate::client::{Answer, Asking, ask};
 use crate::history::git_log::{Age, Commit, Dating, GitLog, Request, true_time};
-use crate::history::{Outcome, Try};
+use crate::history::{Outcome, Try, stamp_of};
 
 /// Only the first nodes have a tracker near them: each posts to all nodes.
 const TRACKERS_MAX: u8 = 3;
@@ -188,8 +188,12 @@ impl<'a> Tracker<'a> {
         asking.patience = PATIENCE;
         asking.headers.extend((disks > 1).then(|| ("plimsoll-ack", disks.to_string())));
         let (asked, store) = (now(), clients.store(node));
+        let answer = match request {
+            Request::Title(_) => self.post_title(asking).await,
+            _ => ask(&clients.weather, asking).await.ok(),
+        };
         // If the disk was replaced meanwhile, either store may have answered.
-        let answer = ask(&clients.weather, asking).await.ok().filter(|_| clients.store(node) == store);
+        let answer = answer.filter(|_| clients.store(node) == store);
         let disks = if answer.as_ref().is_some_and(|answer| answer.status < 300) { disks } else { 1 };
         let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
         match &of_commit {
@@ -199,6 +203,18 @@ impl<'a> Tracker<'a> {
         let one = Try { store, asked, told: now(), disks, outcome: outcome.clone(), stamp: None };
         self.with_log(|log| log.tries.push((request, one)));
         outcome
+    }
+
+    /// Posts nothing but a title, and tells its stamp to the judge of the feed.
+    async fn post_title(&self, asking: Asking<'_>) -> Option<Answer> {
+        let history = &self.clients.history;
+        history.followed().title_sent(&self.artifact);
+        let answer = ask(&self.clients.weather, asking).await.ok()?;
+        if answer.status < 300 {
+            let stamp = stamp_of(&answer).and_then(|text| Timestamp::parse(&text).ok());
+            history.followed().title_accepted(&self.artifact, stamp);
+        }
+        Some(answer)
     }
 
     /// Reads the artifact: a version never goes back, and stands for one state.
