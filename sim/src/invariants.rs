@@ -207,7 +207,8 @@ pub(crate) mod tests {
     use super::*;
 
     pub(crate) fn tried(node: u8, outcome: Outcome) -> Try {
-        let (asked, told) = (Duration::from_secs(1), Duration::from_secs(2));
+        let asked = Duration::from_secs(1);
+        let told = Duration::from_secs(2);
         Try { store: (node, 0), asked, told, disks: 1, outcome, stamp: None }
     }
 

@@ -117,14 +117,17 @@ impl fmt::Debug for BlobStore {
 impl BlobStore {
     /// The store of a member, which keeps `copies` replicas of each blob in its cluster.
     pub(crate) fn replicated(context: Arc<Context>, blobs: Blobs, copies: usize) -> Self {
-        let (links, sending) = (BlobLinks::new(Arc::clone(&context)), Semaphore::new(SENDING_MAX));
+        let links = BlobLinks::new(Arc::clone(&context));
+        let sending = Semaphore::new(SENDING_MAX);
         let replication = Replication { copies, context, links, sending, handing_over: AsyncMutex::default() };
         Self { cluster: Some(Arc::new(replication)), ..Self::alone(blobs) }
     }
 
     /// The store of a node without a cluster.
     pub fn alone(blobs: Blobs) -> Self {
-        let (uploads, fetches, transfers) = (Arc::default(), Arc::default(), Arc::default());
+        let uploads = Arc::default();
+        let fetches = Arc::default();
+        let transfers = Arc::default();
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
         Self { blobs, bucket: None, cluster: None, uploads, fetches, transfers, checks }
     }
@@ -169,7 +172,9 @@ impl BlobStore {
 
     /// The GC watermark of the local replica, or [`BlobError::Gone`]. A file of a package needs [`BlobStore::replicate`] instead.
     pub async fn held_since(&self, tenant: &TenantId, blob: &Blob) -> Result<Sequence, BlobError> {
-        let (blobs, tenant, blob) = (self.blobs.clone(), tenant.clone(), *blob);
+        let blobs = self.blobs.clone();
+        let tenant = tenant.clone();
+        let blob = *blob;
         blocking(move || blobs.confirm(&tenant, &blob.digest, blob.size)).await?.ok_or(BlobError::Gone)
     }
 
@@ -186,12 +191,16 @@ impl BlobStore {
         if candidates.len() == 0 || planted::has(Bug::HeldOnce) {
             return Ok(kept_since);
         }
-        let (store, tenant, blob, copies) = (self.clone(), tenant.clone(), *blob, cluster.copies);
+        let store = self.clone();
+        let tenant = tenant.clone();
+        let blob = *blob;
+        let copies = cluster.copies;
         let (ack, acked) = oneshot::channel();
         let replicating = async move {
             let send = |node| store.send_replica(node, &tenant, &blob);
             // The ledger would refuse a lagging watermark, so one is used only if no replica in flight has a better one.
-            let (mut ack, mut latest) = (Some(ack), None);
+            let mut ack = Some(ack);
+            let mut latest = None;
             let mut sending: FuturesUnordered<_> = candidates.by_ref().take(copies - 1).map(send).collect();
             while let Some(stored) = sending.next().await {
                 match stored {
@@ -242,7 +251,9 @@ impl BlobStore {
 
     /// Whether there is a local replica of the right size.
     async fn is_here(&self, tenant: &TenantId, blob: &Blob) -> io::Result<bool> {
-        let (blobs, tenant, blob) = (self.blobs.clone(), tenant.clone(), *blob);
+        let blobs = self.blobs.clone();
+        let tenant = tenant.clone();
+        let blob = *blob;
         blocking(move || blobs.is_here(&tenant, &blob)).await
     }
 

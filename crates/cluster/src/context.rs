@@ -113,7 +113,8 @@ impl Context {
     pub(crate) fn merge_roster(&self, entries: impl IntoIterator<Item = RosterEntry>) {
         let here = self.node();
         let generation = self.roster.here().generation;
-        let (mut is_gone, mut later) = (false, None);
+        let mut is_gone = false;
+        let mut later = None;
         let entries = entries.into_iter().inspect(|entry| {
             if entry.member.node == here {
                 is_gone |= entry.gone;

@@ -117,9 +117,11 @@ pub(crate) async fn serve_stream(context: Arc<Context>, stream: Box<dyn Stream>)
     let caller =
         Arc::new(Caller { context: Arc::clone(&context), identity: SetOnce::new(), is_welcome: AtomicBool::default() });
     let answering = {
-        let (context, caller) = (Arc::clone(&context), Arc::clone(&caller));
+        let context = Arc::clone(&context);
+        let caller = Arc::clone(&caller);
         service_fn(move |request| {
-            let (context, caller) = (Arc::clone(&context), Arc::clone(&caller));
+            let context = Arc::clone(&context);
+            let caller = Arc::clone(&caller);
             async move { Ok::<_, Infallible>(answer(context, caller, request).await) }
         })
     };
@@ -292,7 +294,8 @@ async fn hello(context: &Context, caller: &Caller, claim: Option<Claim>, body: I
                 tracing::debug!("this node has called itself");
             } else {
                 context.counters.callers_refused.add(1);
-                let (peer, address) = (hello.member.node, &hello.member.peer);
+                let peer = hello.member.node;
+                let address = &hello.member.peer;
                 tracing::warn!(%peer, address, "refused a connection of another node: {}", RefusedByUs(&refusal));
             }
             Welcome::Refused(refusal)
@@ -304,7 +307,8 @@ async fn hello(context: &Context, caller: &Caller, claim: Option<Claim>, body: I
         }
         Ok((version, _)) => {
             caller.is_welcome.store(true, Ordering::Relaxed);
-            let (node, generation) = (hello.member.node, hello.member.generation);
+            let node = hello.member.node;
+            let generation = hello.member.generation;
             // Of two concurrent handshakes on one connection, the first counts.
             let is_first = caller.identity.set((node, generation)).is_ok();
             admission::record_peer(context, hello);
@@ -336,7 +340,8 @@ async fn follow(context: Arc<Context>, peer: NodeId, body: Incoming) -> Result<B
     };
     let follow = decode_follow(&frame)?;
     let (sender, body) = streamed();
-    let (mut cut, mut horizon) = (context.cut.subscribe(), context.projections.watch_horizon());
+    let mut cut = context.cut.subscribe();
+    let mut horizon = context.projections.watch_horizon();
     tokio::spawn(async move {
         let ended = tokio::select! {
             biased;

@@ -189,8 +189,9 @@ fn product_settings(
     platform: &mut Platform,
     validation: ValidationSetup,
 ) -> Result<Settings, StartError> {
-    let (projections, free_bytes, reserve_bytes) =
-        (app.projections.clone(), Arc::clone(&app.free_bytes), app.reserve_bytes);
+    let projections = app.projections.clone();
+    let free_bytes = Arc::clone(&app.free_bytes);
+    let reserve_bytes = app.reserve_bytes;
     let spare_bytes =
         move || Some(free_bytes()?.saturating_sub(reserve_bytes).saturating_sub(projections.room_needed()));
     validation.mirror_room.measure_with(Arc::new(spare_bytes));

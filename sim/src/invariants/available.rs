@@ -55,7 +55,8 @@ impl Faults {
 
 /// The times in which the faults of a plan stay the same, and have been noticed.
 fn steady_times(events: &[Event], lasting: Duration) -> Option<Vec<(Range<Duration>, Faults)>> {
-    let (mut faults, mut times) = (Faults::default(), Vec::new());
+    let mut faults = Faults::default();
+    let mut times = Vec::new();
     let ends = events.iter().skip(1).map(|event| event.at).chain([lasting]);
     for (event, end) in events.iter().zip(ends) {
         faults.apply(&event.fault)?;

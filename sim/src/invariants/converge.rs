@@ -24,7 +24,8 @@ pub fn broken(run: &Run) -> Vec<String> {
 
 /// The same for the artifacts that follow git logs.
 pub(super) fn broken_in_logs(logs: &GitLogs) -> Vec<String> {
-    let (mut firsts, mut broken) = (BTreeMap::new(), Vec::new());
+    let mut firsts = BTreeMap::new();
+    let mut broken = Vec::new();
     for view in &logs.views {
         let first = *firsts.entry((view.stage, &view.artifact)).or_insert(view);
         if first.shown != view.shown {

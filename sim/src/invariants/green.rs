@@ -86,7 +86,8 @@ fn false_verdicts(history: &QueueHistory, copy: &QueueCopy) -> Vec<String> {
                 _ => build_of(attempt).and_then(RealBuild::outcome) == Some(outcome),
             };
             if !is_true {
-                let (attempt, outcome) = (attempt.number, outcome.name());
+                let attempt = attempt.number;
+                let outcome = outcome.name();
                 broken.push(format!("attempt {attempt} of request {number} ended as {outcome}, and its build did not"));
             }
         }
@@ -123,7 +124,8 @@ fn wrong_ingests(history: &QueueHistory, copy: &QueueCopy) -> Vec<String> {
 
 /// A commit keeps its request, unless that ended without a verdict, or a developer forces a red commit.
 fn needless_requests(history: &QueueHistory, copy: &QueueCopy) -> Vec<String> {
-    let (mut latest, mut broken) = (BTreeMap::new(), Vec::new());
+    let mut latest = BTreeMap::new();
+    let mut broken = Vec::new();
     for request in copy.requests.values() {
         let Some(previous) = latest.insert(&request.commit, request) else { continue };
         let is_needed = match previous.state.as_str() {
@@ -172,7 +174,8 @@ fn wrong_read(history: &QueueHistory, copy: &QueueCopy, read: &QueueRead) -> Opt
     let of_head = queue.head.as_ref().and_then(|head| head.request_id.as_ref()?.rsplit('/').next()?.parse().ok());
     let newest = open.last().copied().max(of_head).unwrap_or_default();
     let had_ended = |request: &&ValidationRequest| request.number <= newest && !open.contains(&request.number);
-    let (shown, head) = (last_green(queue), queue.head.as_ref().map(|head| head.commit.as_str()));
+    let shown = last_green(queue);
+    let head = queue.head.as_ref().map(|head| head.commit.as_str());
     let is_green =
         |commit: &&str| Some(*commit) == shown || copy.requests_for(commit).filter(had_ended).any(has_succeeded);
     let expected = history.line(head).find(is_green);

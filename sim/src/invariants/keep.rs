@@ -24,7 +24,8 @@ pub fn broken(run: &Run) -> Vec<String> {
 
 /// Acknowledged commits, times and callbacks that a node does not show. Artifacts that may be retired are a matter of *ordered*.
 pub(super) fn broken_in_logs(run: &Run, logs: &GitLogs) -> Vec<String> {
-    let (nothing, mut broken) = (Shown::default(), Vec::new());
+    let nothing = Shown::default();
+    let mut broken = Vec::new();
     for (log, view) in logs.viewed().filter(|(log, _)| !log.may_be_retired()) {
         let shown = view.shown.as_ref().unwrap_or(&nothing);
         let kept = log.tries.iter().filter(|(_, one)| run.is_kept(one));

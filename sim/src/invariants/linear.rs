@@ -28,7 +28,8 @@ pub fn broken(run: &Run) -> Vec<String> {
 
 /// Seats that stood by a candidate, and later by one before it: a crash had taken the vote back.
 fn cast_twice(votes: &[Vote]) -> Vec<String> {
-    let (mut latest, mut broken) = (BTreeMap::new(), Vec::new());
+    let mut latest = BTreeMap::new();
+    let mut broken = Vec::new();
     for Vote { seat, ballot } in votes {
         let before = latest.insert(seat, ballot);
         if let Some(before) = before.filter(|before| *before > ballot) {
@@ -43,7 +44,8 @@ fn different(copies: &[LedgerCopy]) -> Vec<String> {
     let mut broken = Vec::new();
     for copy in copies {
         if copy.events != copies[0].events || copy.digest != copies[0].digest {
-            let (node, first) = (copy.node, copies[0].node);
+            let node = copy.node;
+            let first = copies[0].node;
             broken.push(format!("n{node} and n{first} have different ledgers, of {} events", copy.events.len()));
         }
         let is_next = |(event, number): (&Written, u64)| event.sequence == number;
@@ -65,7 +67,8 @@ struct History<'a> {
 impl<'a> History<'a> {
     fn of(copy: &'a LedgerCopy, writes: &'a [Write], broken: &mut Vec<String>) -> Self {
         let mut events = BTreeMap::new();
-        let (mut versions, mut frozen) = (BTreeMap::new(), BTreeSet::new());
+        let mut versions = BTreeMap::new();
+        let mut frozen = BTreeSet::new();
         // Those of packages say nothing of directives.
         for event in copy.events.iter().filter(|event| !event.text.is_empty()) {
             if events.insert(event.text.as_str(), event).is_some() {

@@ -22,7 +22,8 @@ pub(crate) fn broken(run: &Run, until: Duration) -> Vec<String> {
         let mut earliest: Option<(&str, Duration)> = None;
         for (id, one) in posts.into_iter().rev() {
             if let Some((winner, told)) = earliest.filter(|(_, told)| *told + run.drift_max < one.asked) {
-                let (node, asked) = (one.store.0, one.asked);
+                let node = one.store.0;
+                let asked = one.asked;
                 broken
                     .push(format!("{id}, posted at n{node} at {asked:?}, loses to {winner}, acknowledged at {told:?}"));
             }
@@ -45,7 +46,8 @@ mod tests {
             let mut run = sound();
             run.seen.posted.get_mut("t-1").unwrap().tries[0].stamp = Some("9/1".into());
             let mut later = run.seen.posted["t-1"].clone();
-            let (asked, told) = (Duration::from_millis(asked_ms), Duration::from_secs(3));
+            let asked = Duration::from_millis(asked_ms);
+            let told = Duration::from_secs(3);
             later.tries[0] = Try { asked, told, stamp: Some("5/1".into()), ..later.tries[0].clone() };
             run.seen.posted.insert("t-2".into(), later);
             broken(&run, until)

@@ -51,6 +51,8 @@ pub(super) async fn on_disk<T: Send + 'static>(
     digest: &Digest,
     work: impl FnOnce(&Blobs, &TenantId, &Digest) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    let (blobs, tenant, digest) = (blobs.clone(), tenant.clone(), *digest);
+    let blobs = blobs.clone();
+    let tenant = tenant.clone();
+    let digest = *digest;
     blocking(move || work(&blobs, &tenant, &digest)).await
 }

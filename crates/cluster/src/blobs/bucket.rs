@@ -83,7 +83,8 @@ struct BlobObject {
 impl Bucket {
     /// Uses a folder of an object store. The seed must differ at each start of a node.
     pub fn new(storage: Arc<dyn ObjectStore>, folder: Path, seed: u64) -> Self {
-        let (memory, names) = (Arc::new(Semaphore::new(MEMORY_MIB as usize)), Arc::new((seed, AtomicU64::default())));
+        let memory = Arc::new(Semaphore::new(MEMORY_MIB as usize));
+        let names = Arc::new((seed, AtomicU64::default()));
         Self { storage, folder, memory, names }
     }
 
@@ -183,7 +184,8 @@ impl Bucket {
     async fn download(&self, object: &ObjectMeta, receiving: &mut Receiving) -> Result<(), BucketError> {
         let mut received = 0;
         loop {
-            let (begun_at, range) = (received, (received > 0).then_some(GetRange::Offset(received)));
+            let begun_at = received;
+            let range = (received > 0).then_some(GetRange::Offset(received));
             let options = GetOptions { range, ..GetOptions::default() };
             let mut pieces = self.storage.get_opts(&object.location, options).await?.into_stream();
             loop {
@@ -223,7 +225,8 @@ impl Bucket {
     async fn list(&self, folder: &Path) -> Result<Vec<BlobObject>, BucketError> {
         let stored = |object: ObjectMeta| {
             let mut names = object.location.parts().rev().take(2).map(|name| name.as_ref().to_owned());
-            let (since, digest) = (names.next()?.split('-').next()?.parse().ok()?, names.next()?);
+            let since = names.next()?.split('-').next()?.parse().ok()?;
+            let digest = names.next()?;
             let digest = format!("blake3:{digest}").parse().ok()?;
             Some(BlobObject { digest, since: Sequence::new(since), object })
         };
@@ -242,7 +245,8 @@ impl Bucket {
     /// Makes `ledger` the owner of the folder, which alone may delete objects. Fails with [`BucketError::OfAnother`] if the folder belongs
     /// to a ledger that is neither this one nor one from which it was recovered.
     pub(super) async fn claim(&self, ledger: LedgerId, former: &[FormerLedger]) -> Result<(), BucketError> {
-        let (name, ours) = (self.folder.clone().join(OWNER), ledger.to_string());
+        let name = self.folder.clone().join(OWNER);
+        let ours = ledger.to_string();
         match self.read_marker(&name).await? {
             Some(owner) if owner == ours => return Ok(()),
             Some(owner) if former.iter().all(|former| owner != former.ledger.to_string()) => {

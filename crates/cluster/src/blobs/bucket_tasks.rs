@@ -44,7 +44,9 @@ impl BlobStore {
             return Ok(());
         }
         let pieces = self.open(tenant, blob).await?.ok_or(BlobError::Gone)?;
-        let (bucket, owner, blob) = (bucket.clone(), tenant.clone(), *blob);
+        let bucket = bucket.clone();
+        let owner = tenant.clone();
+        let blob = *blob;
         // In a task, because a cancelled request would leave an incomplete upload behind.
         self.transfers.spawn(async move { bucket.upload(&owner, &blob, since, pieces).await }).await??;
         self.uploads().insert((tenant.clone(), blob.digest), (since, Instant::now()));

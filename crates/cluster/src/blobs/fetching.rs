@@ -21,7 +21,9 @@ use crate::net::link::LinkError;
 impl BlobStore {
     /// Makes sure that there is a local replica, and opens it. The fetch continues if the caller is cancelled, and serves the next request.
     pub(super) async fn fetch(&self, tenant: &TenantId, blob: &Blob) -> Result<PieceReader, BlobError> {
-        let (store, tenant, blob) = (self.clone(), tenant.clone(), *blob);
+        let store = self.clone();
+        let tenant = tenant.clone();
+        let blob = *blob;
         let fetch = self.fetches.of(&tenant, &blob.digest);
         self.transfers.spawn(async move { store.fetch_once(&tenant, &blob, &fetch).await }).await?
     }
@@ -127,8 +129,8 @@ impl BlobStore {
         let connection = cluster.links.link(node).await?;
         let wanted = WantedBlob { tenant: tenant.clone(), digest: blob.digest };
         let asking = async {
-            let (mut frames, mut bytes) =
-                (connection.link.read("hashes", encode_wanted_blob(&wanted)).await?, Vec::new());
+            let mut frames = connection.link.read("hashes", encode_wanted_blob(&wanted)).await?;
+            let mut bytes = Vec::new();
             while let Some(frame) = frames.next().await? {
                 bytes.extend(frame);
                 if bytes.len() as u64 > blob.size {

@@ -35,7 +35,8 @@ impl BlobStore {
                 .stream_heads()
                 .inspect_err(|error| tracing::warn!(%error, "cannot read which files were deleted"));
             for (tenant, _) in tenants.unwrap_or_default() {
-                let (blobs, of) = (self.blobs.clone(), tenant.clone());
+                let blobs = self.blobs.clone();
+                let of = tenant.clone();
                 if let Err(error) = without_deadline(move || blobs.remove_dropped(&of)).await {
                     tracing::warn!(%tenant, %error, "cannot remove deleted files from the disk");
                 }
@@ -46,8 +47,11 @@ impl BlobStore {
 
 /// Deletes dropped blobs and strays from the bucket, while this node leads the ledger.
 pub(super) async fn collect_bucket(bucket: &Bucket, consensus: &Consensus) {
-    let (mut strays_removed, mut claimed_for): (Option<Instant>, _) = (None, None);
-    let (began, mut history, mut removed) = (Instant::now(), ClockHistory::default(), BTreeMap::new());
+    let mut strays_removed: Option<Instant> = None;
+    let mut claimed_for = None;
+    let began = Instant::now();
+    let mut history = ClockHistory::default();
+    let mut removed = BTreeMap::new();
     loop {
         sleep(TICK).await;
         history.record(began.elapsed(), consensus.now());

@@ -109,7 +109,9 @@ impl BlobStore {
         if kept.len() < cluster.copies || kept.contains(&false) {
             return false;
         }
-        let (blobs, tenant, digest) = (self.blobs.clone(), tenant.clone(), blob.digest);
+        let blobs = self.blobs.clone();
+        let tenant = tenant.clone();
+        let digest = blob.digest;
         let before = UnixNanos::new(now.get().saturating_sub(PINNED_FOR_NANOS));
         blocking(move || blobs.give_up(&tenant, &digest, before)).await.unwrap_or(false)
     }

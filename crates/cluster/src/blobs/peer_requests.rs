@@ -109,7 +109,8 @@ pub(crate) async fn has(context: &Context, question: &[u8]) -> Result<Reply, Fra
 
 /// The acknowledgement of a replica, with this node's GC watermark. `None` if the blob is not here.
 async fn acknowledge(blobs: &Blobs, offered: &OfferedBlob) -> Option<Reply> {
-    let (blobs, OfferedBlob { tenant, digest, size }) = (blobs.clone(), offered.clone());
+    let blobs = blobs.clone();
+    let OfferedBlob { tenant, digest, size } = offered.clone();
     match blocking(move || blobs.confirm(&tenant, &digest, size)).await {
         Ok(kept_since) => kept_since.map(|kept_since| Ok(whole(encode_kept_since(kept_since)))),
         Err(error) => Some(disk_failed(digest, &error, "cannot check whether a file is stored here")),

@@ -68,11 +68,13 @@ impl PieceReader {
         if self.at == self.end {
             return Ok(None);
         }
-        let (at, (from, to)) = (self.at, self.hashes.piece_at(self.at));
+        let at = self.at;
+        let (from, to) = self.hashes.piece_at(at);
         if let Some(written) = &mut self.written {
             written.up_to(to).await?;
         }
-        let (file, hashes) = (Arc::clone(&self.file), self.hashes.clone());
+        let file = Arc::clone(&self.file);
+        let hashes = self.hashes.clone();
         let piece = Bytes::from(blocking(move || hashes.read(&file, at)).await?);
         self.at = to.min(self.end);
         let offset = |at: u64| usize::try_from(at - from).expect("a piece is small");
@@ -101,7 +103,10 @@ impl PieceReader {
 
 /// Renames an unreadable or corrupted file, so that its blob counts as missing.
 pub(super) async fn quarantine(blobs: &Blobs, tenant: &TenantId, digest: &Digest, file: &Arc<File>) {
-    let (blobs, of, digest, file) = (blobs.clone(), tenant.clone(), *digest, Arc::clone(file));
+    let blobs = blobs.clone();
+    let of = tenant.clone();
+    let digest = *digest;
+    let file = Arc::clone(file);
     if let Err(error) = blocking(move || blobs.quarantine(&of, &digest, &file)).await {
         tracing::error!(%tenant, %digest, %error, "cannot set a damaged file aside");
     }
@@ -134,9 +139,11 @@ pub(super) async fn check_whole(
     held: &HeldFile,
     pause_per_kib: Duration,
 ) -> io::Result<Option<PieceHashes>> {
-    let (mut hasher, mut at) = (PieceHasher::default(), 0);
+    let mut hasher = PieceHasher::default();
+    let mut at = 0;
     while at < held.size {
-        let (file, length) = (Arc::clone(&held.file), (held.size - at).min(READ_AT_ONCE));
+        let file = Arc::clone(&held.file);
+        let length = (held.size - at).min(READ_AT_ONCE);
         hasher = blocking(move || {
             let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
             file.read_exact_at(&mut bytes, at)?;
@@ -155,7 +162,9 @@ pub(super) async fn check_whole(
         return Ok(None);
     }
     if held.hashes.is_none() {
-        let (blobs, of, kept) = (blobs.clone(), tenant.clone(), hashes.clone());
+        let blobs = blobs.clone();
+        let of = tenant.clone();
+        let kept = hashes.clone();
         if let Err(error) = blocking(move || blobs.keep_hashes(&of, &kept)).await {
             tracing::warn!(%tenant, %digest, %error, "cannot store the block hashes of a file: it will be read as a whole again");
         }

@@ -43,7 +43,9 @@ impl BlobReader {
             if self.repairs > REPAIRS_MAX || !self.store.should_replace(&error) {
                 return Err(error.into());
             }
-            let (store, tenant, blob) = (&self.store, &self.tenant, &self.blob);
+            let store = &self.store;
+            let tenant = &self.tenant;
+            let blob = &self.blob;
             if self.pieces.is_partial() && error.kind() == io::ErrorKind::InvalidData {
                 // Reopening now would read the same bad source. The fetch tries the next one only after this one has arrived.
                 store.fetch(tenant, blob).await?;
@@ -59,7 +61,8 @@ impl BlobStore {
     /// Reads the bytes `from..to` of a blob. A missing blob is fetched, and stays on this node.
     pub async fn read(&self, tenant: &TenantId, blob: &Blob, from: u64, to: u64) -> Result<BlobReader, BlobError> {
         let pieces = self.pieces(tenant, blob).await?.within((from, to));
-        let (store, tenant) = (self.clone(), tenant.clone());
+        let store = self.clone();
+        let tenant = tenant.clone();
         let mut reader = BlobReader { store, tenant, blob: *blob, pieces, first: None, repairs: 0 };
         reader.first = reader.read().await?;
         Ok(reader)

@@ -28,7 +28,8 @@ impl BlobStore {
     /// Repairs replicas, and evicts surplus ones if the disk is short of space, until the node stops.
     pub async fn repair_replicas(self) {
         let Some(cluster) = self.cluster.clone().filter(|_| self.bucket.is_none()) else { return };
-        let (mut before, mut ticks) = (RepairInputs::default(), 0);
+        let mut before = RepairInputs::default();
+        let mut ticks = 0;
         loop {
             sleep(TICK).await;
             let Some(consensus) = cluster.context.ledger.get().and_then(|ledger| ledger.upgrade()) else { continue };
@@ -57,11 +58,13 @@ impl BlobStore {
 
     /// One pass over all blobs. Returns whether this node then has all that it owns.
     async fn fetch_missing(&self, consensus: &Consensus) -> Result<bool, LedgerError> {
-        let (mut fetched, mut has_all) = (0_u64, true);
+        let mut fetched = 0_u64;
+        let mut has_all = true;
         for (tenant, _) in consensus.ledger().stream_heads()? {
             for blobs in consensus.ledger().blob_pages(&tenant) {
                 let owned: Vec<Blob> = blobs?.into_iter().filter(|blob| self.is_owner(blob)).collect();
-                let (blobs, of) = (self.blobs.clone(), tenant.clone());
+                let blobs = self.blobs.clone();
+                let of = tenant.clone();
                 let is_missing = move |blob: &Blob| !matches!(blobs.is_here(&of, blob), Ok(true));
                 let missing =
                     without_deadline(move || Ok(owned.into_iter().filter(is_missing).collect::<Vec<_>>())).await;

@@ -51,8 +51,10 @@ impl BlobStore {
     /// Runs the scrub until the node stops.
     pub async fn scrub(self, consensus: Consensus) {
         // The requests from before the start have ended, so their files are old enough.
-        let (began, started) = (Instant::now(), consensus.now());
-        let (mut history, mut pause) = (ClockHistory::default(), FIRST_PASS_AFTER);
+        let began = Instant::now();
+        let started = consensus.now();
+        let mut history = ClockHistory::default();
+        let mut pause = FIRST_PASS_AFTER;
         loop {
             sleep(pause).await;
             pause = PASS_INTERVAL;
@@ -71,7 +73,8 @@ impl BlobStore {
         let is_current = consensus.catch_up_with_latest().await.is_ok();
         let mut previous = Vec::new();
         loop {
-            let (blobs, now) = (self.blobs.clone(), consensus.now());
+            let blobs = self.blobs.clone();
+            let now = consensus.now();
             // A lagging replica of the ledger does not know all references.
             let strays_before = match is_current {
                 true => strays_before(consensus.ledger(), DISK_GRACE_HOURS, now)?.min(surely_old),
@@ -85,7 +88,9 @@ impl BlobStore {
                     // The ledger may have been recovered meanwhile, and then this node is fetching its events again.
                     None if consensus.catch_up_with_latest().await.is_err() => return Ok(()),
                     None => {
-                        let (blobs, of, digest) = (self.blobs.clone(), tenant.clone(), *digest);
+                        let blobs = self.blobs.clone();
+                        let of = tenant.clone();
+                        let digest = *digest;
                         let is_gone = blocking(move || blobs.remove_stray(&of, &digest, wanted.strays_before)).await?;
                         tracing::debug!(%tenant, %digest, is_gone, "found a stored file that no package refers to");
                     }
@@ -141,7 +146,9 @@ impl BlobStore {
         match check_whole(&self.blobs, tenant, digest, &held, pause_per_kib).await {
             Ok(None) => Ok(false),
             Ok(Some(_)) => {
-                let (blobs, of, digest) = (self.blobs.clone(), tenant.clone(), *digest);
+                let blobs = self.blobs.clone();
+                let of = tenant.clone();
+                let digest = *digest;
                 blocking(move || blobs.note_right(&of, &digest, &held.file)).await.map(|()| true)
             }
             Err(error) if self.should_replace(&error) => {

@@ -248,7 +248,8 @@ async fn create_seat(shared: &Shared, ledger: LedgerId, role: Role) -> Result<Le
     if let Some(seat) = shared.seat.get() {
         return Ok(seat.id.ledger);
     }
-    let (seat, node) = (SeatId::new(shared.random.draw()), shared.node);
+    let seat = SeatId::new(shared.random.draw());
+    let node = shared.node;
     let persist = move |writer: &mut LedgerWriter| match role {
         Role::SoleVoter => writer.begin(ledger, seat, node),
         Role::Learner => writer.take_seat(ledger, seat),

@@ -114,7 +114,8 @@ impl Decider<'_> {
         let states: BTreeMap<TenantId, TenantState> =
             tenants.map(|tenant| (tenant.clone(), self.shared.ledger().tenant(tenant))).collect();
         let mut drafts: BTreeMap<_, _> = states.iter().map(|(tenant, state)| (tenant, Draft::over(state))).collect();
-        let (now, regions) = ((self.shared.ledger_clock)(), self.regions());
+        let now = (self.shared.ledger_clock)();
+        let regions = self.regions();
         let continued = match self.continued_ledger() {
             Ok(continued) => continued,
             Err(error) => {
@@ -122,7 +123,8 @@ impl Decider<'_> {
                 return batch;
             }
         };
-        let (mut bytes, mut overflow) = (0, None);
+        let mut bytes = 0;
+        let mut overflow = None;
         let mut requests = requests.into_iter();
         for mut request in requests.by_ref() {
             if planted::has(Bug::KeyForgotten) && self.decided_here.insert(request.command.id.clone()) {

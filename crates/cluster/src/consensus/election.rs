@@ -30,9 +30,11 @@ const LEARNER_PATIENCE: Duration = Duration::from_secs(3);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(shared: Arc<Shared>) {
-    let (mut timer_started, mut last_heartbeat) = (Instant::now(), Instant::now());
+    let mut timer_started = Instant::now();
+    let mut last_heartbeat = Instant::now();
     let mut jitter = shared.random.draw();
-    let (mut logged_leader, mut attempts) = (None, 0);
+    let mut logged_leader = None;
+    let mut attempts = 0;
     let mut due_in = Duration::MAX;
     loop {
         // An election begins exactly when it is due: on a common tick, two voters would often split the vote.

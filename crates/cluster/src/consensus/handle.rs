@@ -60,7 +60,8 @@ impl Consensus {
         let ConsensusOptions { node, disk, peers, clock, forms_alone, seed } = options;
         let mut progress = Progress::default();
         progress.reset_to(&disk.ledger().applied()?);
-        let (seat, served_before_start) = (disk.ledger().seat()?, disk.ledger().shown_up_to()?);
+        let seat = disk.ledger().seat()?;
+        let served_before_start = disk.ledger().shown_up_to()?;
         let shared = Arc::new(Shared {
             node,
             disk,
@@ -262,7 +263,9 @@ impl Consensus {
 
     /// This node's view of the ledger.
     pub fn status(&self) -> Result<LedgerStatus, LedgerError> {
-        let (applied, seat, state) = (self.ledger().applied()?, self.shared.seat.get(), self.state());
+        let applied = self.ledger().applied()?;
+        let seat = self.shared.seat.get();
+        let state = self.state();
         let has_leader = matches!(state, LedgerState::Ready | LedgerState::Forming);
         Ok(LedgerStatus {
             id: seat.as_ref().map(|seat| seat.id.ledger),
@@ -324,7 +327,8 @@ impl Consensus {
 }
 
 fn without_jumps(wall_clock: WallClock) -> WallClock {
-    let (started, clock) = (Instant::now(), Mutex::new(LedgerClock::default()));
+    let started = Instant::now();
+    let clock = Mutex::new(LedgerClock::default());
     Arc::new(move || lock(&clock).read(started.elapsed(), wall_clock()))
 }
 

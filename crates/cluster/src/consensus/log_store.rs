@@ -103,7 +103,8 @@ impl RaftLogStorage<Types> for LogStore {
             flushed.io_completed(Ok(()));
             return Ok(());
         };
-        let (first, last): (LogPlace, LogPlace) = (first.place, last.place);
+        let first: LogPlace = first.place;
+        let last: LogPlace = last.place;
         let append = move |writer: &mut LedgerWriter| writer.append(&entries);
         let written = match planted::has(Bug::LogUnsynced) {
             true => self.disk.write(append).await,

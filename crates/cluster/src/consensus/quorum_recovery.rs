@@ -55,7 +55,9 @@ async fn start_successor(shared: Arc<Shared>, former: StoredSeat) -> Result<Ledg
     // If the seat has changed, another recovery was faster.
     let _changing = shared.seat.lock_if(former).await.ok_or(RecoverError::HasMajority)?;
     shared.seat.vacate().await;
-    let (ledger, seat, node) = (LedgerId::new(shared.random.draw()), SeatId::new(shared.random.draw()), shared.node);
+    let ledger = LedgerId::new(shared.random.draw());
+    let seat = SeatId::new(shared.random.draw());
+    let node = shared.node;
     let writing = shared.disk.write_durably(move |writer| {
         writer.begin_again(ledger, seat, node)?;
         Ok(writer.applied().clone())

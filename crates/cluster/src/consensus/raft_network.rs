@@ -88,7 +88,8 @@ impl RaftNetworkV2<Types> for Client {
             let synced = timeout(WRITE_TIMEOUT, disk.synced(committed.index));
             synced.await.ok().and_then(Result::ok).ok_or_else(|| unanswered(Unanswered::NotHeard))?;
         }
-        let (ballot, previous) = (ballot_of(&request.vote), request.prev_log_id);
+        let ballot = ballot_of(&request.vote);
+        let previous = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let acknowledged_before = acknowledged.by(self.to.seat, ballot);
         let question = Question::Append {
@@ -145,7 +146,8 @@ impl RaftNetworkV2<Types> for Client {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let Network { peers, disk, acknowledged, .. } = &self.network;
-        let (meta, ballot) = (&snapshot.meta, ballot_of(&leader_vote));
+        let meta = &snapshot.meta;
+        let ballot = ballot_of(&leader_vote);
         let Some(place) = meta.last_log_id.as_ref().map(place_of) else { return Err(unexpected().into()) };
         let stream_heads = disk.ledger().stream_heads().map_err(|error| Unreachable::new(&error))?;
         let reached = Reached {
@@ -182,7 +184,8 @@ impl RaftNetworkV2<Types> for Client {
         if !is_successor || self.network.peers.common_version() < HANDS_OVER {
             return Ok(Ok(()));
         }
-        let (ballot, last) = (ballot_of(request.from_leader()), request.last_log_id().map(place_of));
+        let ballot = ballot_of(request.from_leader());
+        let last = request.last_log_id().map(place_of);
         match self.ask(Question::HandOver { to: self.to, ballot, last }).await? {
             Answer::Yes => Ok(Ok(())),
             _ => Err(unexpected().into()),

@@ -22,7 +22,8 @@ const VOTER_GRACE: Duration = Duration::from_mins(2);
 
 /// What this node still lacks, if anything.
 pub(super) async fn obstacle(shared: &Shared) -> Option<String> {
-    let (state, members) = (shared.state(), shared.other_members());
+    let state = shared.state();
+    let members = shared.other_members();
     let obstacle = format!("at this node the ledger is {state}");
     if matches!(state, LedgerState::UpgradeNeeded | LedgerState::Failed | LedgerState::Diverged) {
         return Some(obstacle);

@@ -24,7 +24,8 @@ const PAGE_MAX: (usize, usize) = (1_000, 256 << 10);
 const TEXTS_MAX: usize = 1_000;
 
 pub(super) async fn answer(shared: &Shared, asker: NodeId, question: Question) -> Result<Answer, AnswerError> {
-    let (seat, replica) = (shared.seat.get(), shared.ledger());
+    let seat = shared.seat.get();
+    let replica = shared.ledger();
     Ok(match (question, seat.as_ref()) {
         // The leader would take a status without a seat for a lost disk, and remove this voter.
         (Question::Standing, None) if shared.seat.is_closed() => Answer::No,
@@ -127,7 +128,8 @@ fn status(shared: &Shared, seat: Option<&Seat>) -> Result<Answer, LedgerError> {
 
 /// A page of events for a snapshot transfer. It ends with the first long text, since each may have a megabyte.
 fn page(ledger: &Ledger, tenant: &TenantId, after: Sequence) -> Result<Answer, LedgerError> {
-    let (mut texts, mut events) = (Vec::new(), ledger.events(tenant, after, PAGE_MAX, |_| true)?.events);
+    let mut texts = Vec::new();
+    let mut events = ledger.events(tenant, after, PAGE_MAX, |_| true)?.events;
     if let Some((index, digest)) = events.iter().enumerate().find_map(|(at, event)| Some((at, event.text_apart()?))) {
         events.truncate(index + 1);
         texts = ledger.text_parts(tenant, &digest)?;

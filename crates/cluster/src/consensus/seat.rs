@@ -33,7 +33,8 @@ pub(super) struct Seat {
 
 impl Seat {
     pub(super) fn new(id: StoredSeat, raft: Raft, panics: PanicWatch) -> Self {
-        let (started, is_rolled_back) = (Instant::now(), AtomicBool::new(false));
+        let started = Instant::now();
+        let is_rolled_back = AtomicBool::new(false);
         Self { id, metrics: raft.metrics(), raft, started, panics, is_rolled_back }
     }
 

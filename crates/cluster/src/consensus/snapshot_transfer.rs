@@ -93,7 +93,8 @@ impl Transfer<'_> {
 
     /// Fetches all missing long texts: an event after the snapshot may refer to a text whose parts were logged before it.
     async fn fetch_texts(&self, tenant: &TenantId) -> Result<bool, AnswerError> {
-        let (ledger, mut after) = (self.seat.ledger, None);
+        let ledger = self.seat.ledger;
+        let mut after = None;
         loop {
             let question = Question::Texts { ledger, tenant: tenant.clone(), after };
             let Some(Answer::Texts(texts)) = self.ask(question).await else { return Ok(false) };
@@ -119,7 +120,8 @@ impl Transfer<'_> {
     }
 
     async fn store(&self, tenant: &TenantId, texts: Vec<TextPart>, events: Vec<ReadEvent>) -> Result<(), AnswerError> {
-        let (seat, tenant) = (self.seat, tenant.clone());
+        let seat = self.seat;
+        let tenant = tenant.clone();
         let writing = self.shared.disk.write(move |writer| {
             writer.check_seat(Some(seat))?;
             writer.import_events(&tenant, &texts, events)

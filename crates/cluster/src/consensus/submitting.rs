@@ -20,7 +20,8 @@ pub(super) async fn submit(shared: &Shared, command: Command) -> Result<Sequence
         return Err(SubmitError::UpgradeNeeded);
     }
     let started = Instant::now();
-    let (quorum_deadline, deadline) = (started + shared.timing().quorum, started + shared.timing().commit);
+    let quorum_deadline = started + shared.timing().quorum;
+    let deadline = started + shared.timing().commit;
     let mut may_be_logged = false;
     loop {
         // An earlier attempt may still commit, even if this node has failed since.

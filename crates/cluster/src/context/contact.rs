@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn silence_counts_from_the_first_probe_without_an_answer() {
-        let (mut tracker, start) = (ContactTracker::default(), Instant::now());
+        let mut tracker = ContactTracker::default();
+        let start = Instant::now();
         assert_eq!(run_rounds(&mut tracker, start, 1), None);
         tracker.record_answer(NODE);
         let cut = start + PROBE_INTERVAL;
@@ -95,7 +96,8 @@ mod tests {
 
     #[test]
     fn a_node_that_stalls_for_a_minute_calls_no_member_silent() {
-        let (mut tracker, start) = (ContactTracker::default(), Instant::now());
+        let mut tracker = ContactTracker::default();
+        let start = Instant::now();
         run_rounds(&mut tracker, start, 1);
         assert_eq!(run_rounds(&mut tracker, start + Duration::from_mins(1), 1), None);
     }

@@ -48,7 +48,8 @@ pub(crate) fn record_peer(context: &Context, hello: Hello) {
     }
     let Hello { member, roster, .. } = hello;
     context.lifecycle.set_contacted();
-    let (node, generation) = (member.node, member.generation);
+    let node = member.node;
+    let generation = member.generation;
     context.merge_roster(std::iter::once(RosterEntry { member, gone: false }).chain(roster));
     context.roster.set_last_seen(node, context.clock.time());
     // If the queue is full, SWIM learns of the peer by gossip.
@@ -73,7 +74,8 @@ pub(crate) fn agree_on_cluster(
     hello: &Hello,
     claim: Option<Claim>,
 ) -> Result<ClusterId, HelloRefusal> {
-    let (here, caller) = (context.node(), hello.member.node);
+    let here = context.node();
+    let caller = hello.member.node;
     let is_known = context.roster.peer(caller, |_| ()).is_some();
     // An unsettled caller knows this node if it was a member before, and rejoins with a new id.
     let is_rejoining =

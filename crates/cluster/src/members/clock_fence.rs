@@ -32,7 +32,8 @@ const START_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Waits for the decision on a jump forward: if the machine has slept, the time that the node had would lose to earlier posts. After a
 /// jump back that time is as good as it was before.
 pub(crate) async fn checked(context: &Context) {
-    let (check, wall_ahead) = (&context.clock_check, context.clock.now().wall_ahead);
+    let check = &context.clock_check;
+    let wall_ahead = context.clock.now().wall_ahead;
     if may_have_slept(*check.decided.borrow(), wall_ahead) {
         let mut decided = check.decided.subscribe();
         check.due.notify_one();

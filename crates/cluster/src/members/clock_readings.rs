@@ -90,7 +90,8 @@ pub(crate) fn compare(context: &Context, now: Now) -> Comparison {
 /// A member with an earlier release has only its wall clock, which its feed measures.
 pub(crate) fn reading_of(peer: &Peer, now: Now) -> Option<Reading> {
     let sample = if peer.link.as_ref()?.version() < TELLS_TIME {
-        let (right_since, taken_at) = (Some(SteadyNanos(0)), now.moment.steady);
+        let right_since = Some(SteadyNanos(0));
+        let taken_at = now.moment.steady;
         let reading = Reading { time: peer.offset()?, step: None, right_since, taken_at };
         Sample { reading, wall_ahead: peer.compared_wall_ahead }
     } else {

@@ -88,7 +88,8 @@ pub(crate) async fn answer(context: &Context, request: Request<Incoming>) -> Res
     let taking = async {
         let (mut head, body) = request.into_parts();
         head.uri = head.uri.path_and_query().map(PathAndQuery::as_str)?.strip_prefix(PREFIX)?.parse().ok()?;
-        let (request, (reply, response)) = (Request::from_parts(head, collect(body).await?), oneshot::channel());
+        let request = Request::from_parts(head, collect(body).await?);
+        let (reply, response) = oneshot::channel();
         context.handing_on.taker.get()?.send(HandedOn { request, reply }).await.ok()?;
         response.await.unwrap_or_else(|_| Some(empty(ABANDONED)))
     };

@@ -111,7 +111,8 @@ impl LedgerLinks {
     }
 
     fn connect(&self, node: NodeId, address: String) {
-        let (context, pool) = (Arc::clone(&self.context), Arc::clone(&self.pool));
+        let context = Arc::clone(&self.context);
+        let pool = Arc::clone(&self.pool);
         let mut connecting = lock(&self.connecting);
         while connecting.try_join_next().is_some() {}
         connecting.spawn(async move {

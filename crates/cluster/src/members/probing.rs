@@ -78,7 +78,8 @@ pub(crate) async fn run(context: Arc<Context>) {
 
 async fn probe_while_wanted(context: &Context) {
     let mut tracker = ContactTracker::default();
-    let (mut probes, mut probed) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut probes = FuturesUnordered::new();
+    let mut probed = BTreeSet::new();
     let mut seen_before = BTreeMap::new();
     let mut rounds = interval(PROBE_INTERVAL);
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);

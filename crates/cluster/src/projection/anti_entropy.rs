@@ -212,7 +212,8 @@ pub(crate) async fn run(context: Arc<Context>) {
 
 /// Whether this node does not hear a member that others hear: the failure detector also probes through them.
 fn needs_detour(context: &Context) -> bool {
-    let (now, silence_max) = (context.clock.time(), context.options.pulse * SILENT_HEARTBEATS);
+    let now = context.clock.time();
+    let silence_max = context.options.pulse * SILENT_HEARTBEATS;
     let is_silent = |peer: &Peer| peer.last_seen.is_some_and(|seen| now.since(seen) > silence_max);
     let is_unheard = |peer: &Peer| peer.link.is_none() || (peer.heartbeat.is_some() && is_silent(peer));
     let is_alive = |peer: &&Peer| !peer.entry.gone && peer.liveness != Liveness::Down;
@@ -224,12 +225,14 @@ fn differing(context: &Context, own: Fingerprint) -> Vec<Differing> {
     let is_ready = context.lifecycle.is_ready();
     context.roster.view(|peers| {
         let differing = peers.iter().filter_map(|(node, peer)| {
-            let (heartbeat, link) = (peer.heartbeat?, peer.link.clone()?);
+            let heartbeat = peer.heartbeat?;
+            let link = peer.link.clone()?;
             let theirs = heartbeat.facts;
             let is_followed = peer.outgoing_feeds > 0;
             let is_idle =
                 heartbeat.sequence <= peer.watermark.sequence && (!is_followed || position <= peer.acknowledged);
-            let (fingerprints, is_catching_up) = (Fingerprints { theirs, own }, !(is_ready && heartbeat.ready));
+            let fingerprints = Fingerprints { theirs, own };
+            let is_catching_up = !(is_ready && heartbeat.ready);
             (theirs != own).then(|| Differing { node: *node, link, fingerprints, is_idle, is_catching_up })
         });
         differing.collect()

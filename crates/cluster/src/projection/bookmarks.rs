@@ -129,7 +129,8 @@ impl Cluster {
 
     /// Runs anti-entropy with the member. If the feeds have brought all its facts, that is one round trip.
     async fn fetch(&self, foreign: Foreign<'_>) -> Result<(), RunError> {
-        let (context, node) = (&*self.context, foreign.end.node);
+        let context = &*self.context;
+        let node = foreign.end.node;
         let fetching = context.roster.peer(node, |peer| Arc::clone(&peer.fetching)).ok_or(LinkError::Ended)?;
         let _turn = fetching.lock().await;
         if self.has_reached(foreign) {

@@ -340,7 +340,8 @@ impl<'a> Follower<'a> {
         self.heartbeats += 1;
         let apparent = Skew::between(UnixNanos::new(pulse.clock), returned.steady);
         let is_clock_off = |offset: Offset| {
-            let (from_wall, jump) = (offset.skew - returned.wall_ahead, apparent - offset.skew);
+            let from_wall = offset.skew - returned.wall_ahead;
+            let jump = apparent - offset.skew;
             from_wall.abs().max(jump.abs()) > self.context.options.drift_max / 2
         };
         let offset = self.context.roster.peer(self.peer, Peer::offset).unwrap_or_default();

@@ -205,7 +205,8 @@ impl<'a> FeedSender<'a> {
     async fn send_page(&mut self, at: Position) -> Result<Position, LinkError> {
         let clock = self.context.clock.time();
         let durable = self.context.projections.position().sequence;
-        let (wanted, node) = (&self.wanted, at.node);
+        let wanted = &self.wanted;
+        let node = at.node;
         let is_wanted = |first: Timestamp, last: Timestamp| is_wanted(wanted, node, [first, last]);
         let page = match self.context.projections.facts(at, PAGE_BYTES_MAX, is_wanted).await {
             Ok(Some(page)) => page,
@@ -269,7 +270,8 @@ impl<'a> FeedSender<'a> {
             self.relayed = Some((self.context.projections.position().sequence, snapshot));
         }
         // The follower knows the offset of this node's time. Read it first, so that the result errs on the old side.
-        let (time, now) = (self.context.clock.time(), self.context.clock.now());
+        let time = self.context.clock.time();
+        let now = self.context.clock.now();
         let relayed = |progress: RemoteProgress| Relayed {
             node: progress.node,
             incarnation: progress.watermark.incarnation,

@@ -22,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) async fn run(context: Arc<Context>) {
     let time_max = context.options.pulse * HEARTBEATS_MISSED_MAX;
     // Some member has to acknowledge this sequence, which was durable at that time.
-    let (mut sequence, mut since) = (0, Instant::now());
+    let mut sequence = 0;
+    let mut since = Instant::now();
     let mut acknowledged = BTreeMap::new();
     loop {
         sleep(POLL_INTERVAL).await;

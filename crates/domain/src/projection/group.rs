@@ -69,7 +69,8 @@ fn without_emoji_codes(status: &str) -> String {
 /// Symbols, emphasis, `_` and `-` only separate words.
 fn parts(text: &str) -> Vec<Part> {
     let text = text.replace(" - ", ",").replace(" -- ", ",").replace('’', "'");
-    let (mut parts, mut word) = (Vec::new(), String::new());
+    let mut parts = Vec::new();
+    let mut word = String::new();
     let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {
         let is_before_letter = characters.peek().is_some_and(|next| next.is_alphabetic());

@@ -175,7 +175,8 @@ impl RefRows {
 
     /// Removes one ref, keeping `digest` up to date.
     pub(super) fn remove(&mut self, digest: &mut RefsDigest, key: &RefKey) {
-        let (changed, loaded) = (self.changed.remove(key), self.loaded.remove(key));
+        let changed = self.changed.remove(key);
+        let loaded = self.loaded.remove(key);
         if let Some(current) = changed.or(loaded) {
             digest.remove(key, &current);
             self.removed.insert(key.clone());

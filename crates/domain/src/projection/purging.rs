@@ -287,7 +287,8 @@ mod laws {
     #[test]
     fn a_retry_just_before_the_end_of_the_retention_stays_hidden() {
         let mut world = World::new(true);
-        let (first, other) = (0, 1);
+        let first = 0;
+        let other = 1;
         let cut = [
             ReplicaOperation::Pass { time: RETENTION - 3 },
             ReplicaOperation::Post { node: other, id: 1, age: None },

@@ -198,7 +198,8 @@ impl Transition {
         if !self.is_same_transition(later) {
             return None;
         }
-        let (mut refs, mut disputes) = (Vec::new(), Vec::new());
+        let mut refs = Vec::new();
+        let mut disputes = Vec::new();
         for (own, theirs) in self.forms_of_refs().zip(later.forms_of_refs()) {
             let [own_state, their_state] = [own, theirs].map(|forms| &forms[forms.len() - 1]);
             let state = match (&own_state.resolution, &their_state.resolution) {

@@ -54,7 +54,8 @@ pub(crate) fn render(cluster: &Cluster, text: &mut String) {
 }
 
 fn node(cluster: &Cluster, text: &mut String) {
-    let (state, freshness) = (cluster.state(), cluster.freshness());
+    let state = cluster.state();
+    let freshness = cluster.freshness();
     gauge(
         text,
         "plimsoll_unheard_seconds",

@@ -31,7 +31,8 @@ impl OwnProgram {
     /// Computed at the first request.
     pub(crate) async fn sha256(&self) -> io::Result<&Digest> {
         let hash = async || {
-            let (mut context, mut pieces) = (Context::new(&SHA256), pin!(self.pieces()));
+            let mut context = Context::new(&SHA256);
+            let mut pieces = pin!(self.pieces());
             while let Some(piece) = pieces.try_next().await? {
                 context.update(&piece);
             }
@@ -42,7 +43,8 @@ impl OwnProgram {
 
     /// The bytes of the program, from its beginning.
     pub(crate) fn pieces(&self) -> impl Stream<Item = io::Result<Bytes>> + use<> {
-        let (file, size) = (Arc::clone(&self.file), self.size);
+        let file = Arc::clone(&self.file);
+        let size = self.size;
         stream::iter((0..size).step_by(PIECE_BYTES)).then(move |offset| {
             let file = Arc::clone(&file);
             let mut piece = vec![0; PIECE_BYTES.min(usize::try_from(size - offset).unwrap_or(usize::MAX))];

@@ -96,7 +96,8 @@ impl Access {
 
     /// Returns once the token of a request has expired or lost its right, with the refusal that the request would get now. Streams end then.
     pub(crate) fn revoked(&self, headers: &HeaderMap, need: Need) -> impl Future<Output = ApiError> + Send + use<> {
-        let (access, credentials) = (self.clone(), headers.get(header::AUTHORIZATION).cloned());
+        let access = self.clone();
+        let credentials = headers.get(header::AUTHORIZATION).cloned();
         let admitted = self.grant(headers, need).map(|grant| grant.tenant);
         let mut changes = self.tokens.subscribe();
         async move {
@@ -214,7 +215,8 @@ impl Access {
         if secret.len() > SECRET_BYTES_MAX {
             return None;
         }
-        let (digest, tokens) = (blake3::hash(secret), self.tokens.borrow());
+        let digest = blake3::hash(secret);
+        let tokens = self.tokens.borrow();
         let mut found = 0_u32;
         for (place, token) in (1_u32..).zip(tokens.iter()) {
             let known = if self.is_of_sessions { &token.session_digest } else { &token.digest };

@@ -218,14 +218,16 @@ mod tests {
 
     #[test]
     fn a_time_up_to_a_minute_ahead_is_to_be_retried_and_a_later_one_is_invalid() {
-        let (retried, invalid) = (Kind::AheadOfClock, Kind::InvalidField);
+        let retried = Kind::AheadOfClock;
+        let invalid = Kind::InvalidField;
         // The last is a node that has slept for an hour, and has not followed its wall clock yet.
         for (millis, lag_s, kind) in
             [(501, 0, retried), (60_000, 0, retried), (60_001, 0, invalid), (3_600_000, 3_600, retried)]
         {
             let clock_lag = Duration::from_secs(lag_s);
             let drift = DriftExceeded { ahead: Duration::from_millis(millis), drift_max: Duration::from_millis(500) };
-            let (field, now) = ("committed_version", UnixNanos::default());
+            let field = "committed_version";
+            let now = UnixNanos::default();
             let error =
                 ApiError::from(WriteError::AheadOfClock { field, time: now.after(drift.ahead), now, drift, clock_lag });
             assert!(error.problem.detail.starts_with("committed_version is "), "{:?}", error.problem);

@@ -77,7 +77,8 @@ impl Issuers {
 
     /// Checks a token. If it names an unknown key, that may start a fetch.
     pub(crate) fn verify(&self, token: &[u8]) -> Result<Grant, Refusal> {
-        let (verified, now) = (self.verified(token)?, (self.clock)());
+        let verified = self.verified(token)?;
+        let now = (self.clock)();
         if now >= verified.expires_at {
             return Err(Refusal::Expired { at: verified.expires_at, now });
         }

@@ -100,7 +100,8 @@ impl Reading {
     /// Waits for the latest, where the client asks for that, or where this node may have shown more than it has now.
     pub(crate) async fn begin(app: &App, headers: &HeaderMap) -> Result<Self, ApiError> {
         let caller = app.authorize(headers, Scope::Read)?;
-        let (wants_latest, ledger) = (wants_latest(headers)?, ledger_of(app)?);
+        let wants_latest = wants_latest(headers)?;
+        let ledger = ledger_of(app)?;
         if ledger.reads_may_go_back() && !LedgerDisk::has_room_on(&app.free_bytes) {
             return Err(disk_is_full());
         }

@@ -202,7 +202,8 @@ impl Api {
         let Some(keys) = self.observer.app.access.awaited_keys(request.headers()) else {
             return self.dispatch(request, id).right_future();
         };
-        let (api, id) = (self.clone(), id.clone());
+        let api = self.clone();
+        let id = id.clone();
         keys.then(move |()| api.dispatch(request, &id)).boxed().left_future()
     }
 
@@ -387,7 +388,9 @@ impl RequestContext {
     }
 
     fn log(&self, status: StatusCode, took: Duration) {
-        let (method, route, status_code) = (&self.method, self.route(), status.as_u16());
+        let method = &self.method;
+        let route = self.route();
+        let status_code = status.as_u16();
         // A wait that timed out is no failure, nor is a probe of a node that is not ready.
         let is_answer = status == StatusCode::GATEWAY_TIMEOUT || probes::is_probe(route);
         if status.is_server_error() && !is_answer {

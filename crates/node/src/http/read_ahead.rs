@@ -35,14 +35,17 @@ pub(crate) async fn read_ahead(app: &App, request: Request) -> Request {
     if room.grow_to(length).is_err() || room.is_scarce() {
         return request;
     }
-    let ((head, body), mut stopping) = (request.into_parts(), app.stopping.clone());
+    let (head, body) = request.into_parts();
+    let mut stopping = app.stopping.clone();
     Request::from_parts(head, buffered(body, room, stopped(&mut stopping)).await)
 }
 
 /// The same body, once it has ended, paused or been interrupted. It holds `room` until it is dropped.
 async fn buffered(body: Body, room: BodyReservation, interruption: impl Future<Output = ()>) -> Body {
-    let (mut rest, deadline) = (body.into_data_stream().fuse(), Instant::now() + TIME_MAX);
-    let (mut arrived, mut error) = (Vec::new(), None);
+    let mut rest = body.into_data_stream().fuse();
+    let deadline = Instant::now() + TIME_MAX;
+    let mut arrived = Vec::new();
+    let mut error = None;
     let reading = async {
         while error.is_none()
             && let Ok(Some(piece)) = timeout_at(deadline.min(Instant::now() + PAUSE_MAX), rest.next()).await

@@ -163,7 +163,8 @@ impl Taken {
             }
             let evictable = self.shares.iter().filter_map(|(number, Share { recipient, .. })| {
                 let waited = recipient.connection.held_up_for()?;
-                let (is_stalled, held) = (waited >= STALLED, self.bytes.of(&recipient.holder));
+                let is_stalled = waited >= STALLED;
+                let held = self.bytes.of(&recipient.holder);
                 let may_go = if recipient.holder == *holder {
                     is_stalled || when_full == WhenFull::Send
                 } else {

@@ -97,7 +97,8 @@ impl Server {
             let answer = if room.is_regular() || probes::is_probe(request.uri().path()) {
                 Either::Left(api.call(request))
             } else {
-                let (api, room) = (api.clone(), room.clone());
+                let api = api.clone();
+                let room = room.clone();
                 Either::Right(async move {
                     if room.upgrade().await {
                         api.call(request).await

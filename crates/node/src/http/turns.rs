@@ -99,7 +99,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn many_reads_that_wait_all_end_and_few_hold_their_data_at_a_time() {
         for (tenants, expected) in [(&["a"][..], CALLER_TURNS_MAX), (&["a", "b", "c"], TURNS_MAX)] {
-            let (turns, data) = (Turns::default(), Arc::new(()));
+            let turns = Turns::default();
+            let data = Arc::new(());
             let callers: Vec<_> = tenants.iter().copied().map(caller).collect();
             let read = || async {
                 let held = Arc::clone(&data);
@@ -113,7 +114,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_tenant_without_a_free_turn_holds_up_neither_other_tenants_nor_its_reads_that_do_not_wait() {
-        let (turns, a, b) = (Turns::default(), caller("a"), caller("b"));
+        let turns = Turns::default();
+        let a = caller("a");
+        let b = caller("b");
         let mut endless = pin!(join_all((0..CALLER_TURNS_MAX).map(|_| turns.run(&a, pending::<()>))));
         assert!(timeout(SYNC, &mut endless).await.is_err());
         turns.run(&a, || ready(())).await.unwrap();

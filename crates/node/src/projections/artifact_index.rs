@@ -47,7 +47,7 @@ impl ArtifactIndex {
         let mut was_readable = true;
         loop {
             let caught_up = self.catch_up(&projections).await;
-            if let (Err(error), true) = (&caught_up, was_readable) {
+            if was_readable && let Err(error) = &caught_up {
                 tracing::warn!(%error, "cannot index the artifacts");
             }
             was_readable = caught_up.is_ok();

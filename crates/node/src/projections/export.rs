@@ -133,7 +133,8 @@ async fn write(projections: &Projections, folder: &Path) -> Result<Exported, Exp
         return Err(failed(io::Error::new(io::ErrorKind::AlreadyExists, "the folder is not empty")));
     }
     let mut reader = Reader { projections, pages: VecDeque::new() };
-    let (mut order, mut artifacts) = (Vec::new(), BTreeMap::<(TenantId, ArtifactId), Artifact>::new());
+    let mut order = Vec::new();
+    let mut artifacts = BTreeMap::<(TenantId, ArtifactId), Artifact>::new();
     let mut at = 0;
     while let Some((sequence, StoredFact { tenant, fact })) = reader.next(at).await? {
         at = sequence;

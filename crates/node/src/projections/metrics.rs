@@ -86,7 +86,8 @@ mod tests {
     #[test]
     fn writes_and_tenants_are_rendered_with_their_labels() {
         let (app, _writer) = App::in_memory();
-        let (writes, mut text) = (WriteCounters::default(), String::new());
+        let writes = WriteCounters::default();
+        let mut text = String::new();
         writes.refused(&Problem::new(Kind::DiskFull, ""));
         render(&app, &writes, &ArtifactIndex::default(), &mut text);
         for line in [

@@ -37,7 +37,8 @@ pub(crate) async fn run(
     let retention = if planted::has(Bug::TombstoneCollectedEarly) { Duration::ZERO } else { retention };
     let poll = (retention / POLLS).clamp(POLL_MIN, POLL_MAX);
     let delay = SURELY_PAST_AFTER.min(retention / 10);
-    let (begun, mut history) = (Instant::now(), ClockHistory::default());
+    let begun = Instant::now();
+    let mut history = ClockHistory::default();
     let mut purged = None;
     let mut repeat_at = None;
     loop {

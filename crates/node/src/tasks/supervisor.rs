@@ -120,7 +120,8 @@ mod tests {
         let fault = Arc::new(Notify::new());
         supervisor.faults.push((product, Arc::clone(&fault)));
         move |state| {
-            let (task, fault) = (task(state), Arc::clone(&fault));
+            let task = task(state);
+            let fault = Arc::clone(&fault);
             let task_or_fault = async move {
                 tokio::select! {
                     biased;

@@ -62,7 +62,9 @@ impl Projections {
     ) -> Result<Page<StoredFact, FactKey>, ReadError> {
         let have: BTreeSet<u64> = have.iter().copied().collect();
         let mut page = Page { items: Vec::new(), next: None };
-        let (mut bytes, mut newest, mut reached) = (0, 0, None);
+        let mut bytes = 0;
+        let mut newest = 0;
+        let mut reached = None;
         for (looked_at, row) in ranges.iter().flat_map(|range| self.identities(*range, after)).enumerate() {
             if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
                 tokio::task::yield_now().await;

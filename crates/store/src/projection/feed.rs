@@ -108,7 +108,8 @@ impl Projections {
     pub async fn changes(&self, interest: Interest<'_>, after: Position) -> Result<Changes, ReadError> {
         let Interest { tenant, prefix, seen } = interest;
         let mut latest: BTreeMap<ArtifactId, Touched> = BTreeMap::new();
-        let (mut reached, mut owner) = (after.sequence, tenant.clone());
+        let mut reached = after.sequence;
+        let mut owner = tenant.clone();
         let followed = self.follow(after.sequence, |sequence, fact| {
             reached = sequence;
             if planted::has(Bug::TenantLeftOut) {
@@ -147,7 +148,8 @@ impl Projections {
         tenant: &TenantId,
         changed: BTreeMap<ArtifactId, Touched>,
     ) -> Result<Vec<Change>, ReadError> {
-        let (mut changes, mut newest) = (Vec::with_capacity(changed.len()), 0);
+        let mut changes = Vec::with_capacity(changed.len());
+        let mut newest = 0;
         for (artifact, Touched { sequence, is_only_metadata }) in changed {
             tokio::task::coop::consume_budget().await;
             let Some(head) = self.head(tenant, &artifact)? else { continue };
@@ -219,7 +221,9 @@ impl Projections {
         mut show: impl FnMut(u64, &[u8]) -> Result<ControlFlow<()>, ReadError>,
     ) -> Result<LogScan, ReadError> {
         let durable = self.shared.durable();
-        let (mut next, mut shown, mut whole) = (after + 1, 0, true);
+        let mut next = after + 1;
+        let mut shown = 0;
+        let mut whole = true;
         for row in self.engine.scan(Table::Log, self.packs_after(after)?, Direction::Forward) {
             let (key, pack) = row?;
             for (sequence, fact) in packed_facts::facts_of(&key, &pack)? {

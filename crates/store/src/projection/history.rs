@@ -164,7 +164,8 @@ impl Life<'_> {
     }
 
     async fn facts_where(&self, limit: usize, wanted: impl Fn(&Fact) -> bool) -> Result<Vec<Fact>, ReadError> {
-        let (mut facts, mut bytes) = (Vec::new(), 0);
+        let mut facts = Vec::new();
+        let mut bytes = 0;
         let mut newest = self.head.sequence;
         for transition in self.transitions(None).take(PAGE_ROWS_MAX) {
             if facts.len() == limit || bytes > VISIBLE_BYTES_MAX {
@@ -182,7 +183,9 @@ impl Life<'_> {
     }
 
     async fn page(&self, before: Option<Place>, limit: usize) -> Result<Page<Past, Place>, ReadError> {
-        let (mut facts, mut refs, mut next) = (Vec::<Fact>::new(), 0, None);
+        let mut facts = Vec::<Fact>::new();
+        let mut refs = 0;
+        let mut next = None;
         let mut newest = self.head.sequence;
         for transition in self.transitions(before) {
             if facts.len() == limit || refs >= PAGE_REFS {
@@ -193,7 +196,7 @@ impl Life<'_> {
             newest = newest.max(sequence);
             refs += fact.refs().len();
             facts.push(fact);
-            if facts.len() % YIELD_ROWS == 0 {
+            if facts.len().is_multiple_of(YIELD_ROWS) {
                 tokio::task::yield_now().await;
             }
         }

@@ -230,7 +230,8 @@ mod tests {
 
     #[test]
     fn keys_decode_to_their_components() {
-        let (tenant, artifact) = (TenantId::parse("acme").unwrap(), ArtifactId::parse("a/b").unwrap());
+        let tenant = TenantId::parse("acme").unwrap();
+        let artifact = ArtifactId::parse("a/b").unwrap();
         let stamp = Timestamp { time: UnixNanos::new(5), node: NodeId::new(u64::MAX) };
         assert_eq!(log_sequence(&log(7)), Some(7));
         assert_eq!((leaves_block(&leaves(b'/')), leaves_block(LEAVES)), (Some(b'/'), None));
@@ -254,15 +255,18 @@ mod tests {
 
     #[test]
     fn the_same_name_in_two_tenants_has_two_keys() {
-        let (one, two) = (TenantId::parse("a").unwrap(), TenantId::parse("ab").unwrap());
-        let (long, short) = (ArtifactId::parse("bc").unwrap(), ArtifactId::parse("c").unwrap());
+        let one = TenantId::parse("a").unwrap();
+        let two = TenantId::parse("ab").unwrap();
+        let long = ArtifactId::parse("bc").unwrap();
+        let short = ArtifactId::parse("c").unwrap();
         assert_ne!(of_artifact(&one, &long), of_artifact(&two, &short));
     }
 
     /// The keys are on disk: their bytes stay.
     #[test]
     fn the_bytes_of_known_keys_are_stable() {
-        let (tenant, artifact) = (TenantId::parse("acme").unwrap(), ArtifactId::parse("spec").unwrap());
+        let tenant = TenantId::parse("acme").unwrap();
+        let artifact = ArtifactId::parse("spec").unwrap();
         let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let key = RefKey { target_repo: "acme/web".into(), idempotency_key: "k".into() };
         assert_eq!(

@@ -41,7 +41,8 @@ pub struct Summary {
 impl Summary {
     /// `None` if the artifact is not projected.
     pub(super) fn of(artifact: ArtifactId, projection: Projection) -> Option<Self> {
-        let (token, metadata) = (projection.token(&artifact)?, projection.metadata());
+        let token = projection.token(&artifact)?;
+        let metadata = projection.metadata();
         Some(Self { artifact, winner: projection.winner?, metadata, token })
     }
 }

@@ -45,7 +45,8 @@ impl Projections {
         loop {
             let artifacts = self.purgeable(&from, until).await?;
             let (Some(first), Some(last)) = (artifacts.first(), artifacts.last()) else { return Ok(()) };
-            let (first, last) = (first.clone(), last.clone());
+            let first = first.clone();
+            let last = last.clone();
             let before = self.purged_transitions();
             self.write_durably(Work::Purge(until, artifacts)).await?;
             // The writer may not have come to the end of the first. Those that it cannot purge are passed over.

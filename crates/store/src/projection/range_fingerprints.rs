@@ -140,7 +140,9 @@ impl RangeFingerprints {
         let State { is_complete: false, reached, .. } = *self.lock() else { return };
         let slice = read_slice(engine, reached);
         let mut state = self.lock();
-        if let (Err(error), false) = (&slice, state.is_stuck) {
+        if !state.is_stuck
+            && let Err(error) = &slice
+        {
             tracing::error!(%error, "cannot read the log: this node does not look for differences from other nodes");
         }
         state.is_stuck = slice.is_err();
@@ -162,7 +164,8 @@ impl RangeFingerprints {
 
     /// The rows of a checkpoint, to be committed at once.
     pub(crate) fn checkpoint(&self, sequence: u64) -> Batch {
-        let (mut state, mut batch) = (self.lock(), Batch::default());
+        let mut state = self.lock();
+        let mut batch = Batch::default();
         batch.put(Table::Meta, layout::LEAVES.to_vec(), v1::encode_number(sequence));
         for block in std::mem::take(&mut state.changed) {
             batch.put(Table::Meta, layout::leaves(block), v1::encode_leaves(&block_leaves(&state.leaves, block)));

@@ -116,7 +116,8 @@ impl Projections {
 
     /// Counts the projections by the groups of their statuses, and finds their folders.
     pub async fn census(&self, tenant: &TenantId, filter: ListFilter<'_>) -> Result<Census, ReadError> {
-        let (mut statuses, mut folders) = (BTreeMap::<Status, Tally>::new(), Vec::new());
+        let mut statuses = BTreeMap::<Status, Tally>::new();
+        let mut folders = Vec::new();
         let count = |id: &str, since: UnixNanos, projection: Projection| {
             if let Some(winner) = projection.winner {
                 let tally = statuses.entry(winner.status).or_insert(Tally { count: 0, oldest: since });
@@ -139,7 +140,8 @@ impl Projections {
     ) -> Result<bool, ReadError> {
         let range = KeyRange::prefix(&layout::head_of_text(tenant, filter.prefix));
         let mut selector = Selector::new(filter);
-        let (mut projected, mut newest) = (0, 0);
+        let mut projected = 0;
+        let mut newest = 0;
         for (looked_at, row) in self.engine.scan(Table::Head, range, Direction::Forward).enumerate() {
             if looked_at % YIELD_ROWS == YIELD_ROWS - 1 {
                 tokio::task::yield_now().await;

@@ -142,7 +142,8 @@ fn identity(
     directory: &Path,
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey, TlsError> {
-    let (certificate, key) = (directory.join(NODE_FILE), directory.join(NODE_KEY_FILE));
+    let certificate = directory.join(NODE_FILE);
+    let key = directory.join(NODE_KEY_FILE);
     let Ok(private_key) = PrivateKeyDer::from_pem_slice(key_pem) else { return Err(TlsError::NoKey { path: key }) };
     CertifiedKey::from_der(chain, private_key, provider).map_err(|error| match error {
         rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => TlsError::KeyMismatch { certificate, key },

@@ -275,7 +275,8 @@ mod tests {
 
     #[test]
     fn with_two_cas_the_one_that_matches_the_key_signs() {
-        let (old, new) = (ca("old", 10, NOW).unwrap(), ca("new", 20, NOW).unwrap());
+        let old = ca("old", 10, NOW).unwrap();
+        let new = ca("new", 20, NOW).unwrap();
         let both = format!("{}{}", old.certificate_pem, new.certificate_pem);
         for (key, signer) in [(&old.key_pem, "CN=old"), (&new.key_pem, "CN=new")] {
             let node = node(&both, key, &hosts(&["a"]), 1, NOW).unwrap();
@@ -319,7 +320,8 @@ mod tests {
 
     #[test]
     fn a_key_signs_only_for_the_ca_it_belongs_to() {
-        let (ours, theirs) = (ca("ca", 10, NOW).unwrap(), ca("ca", 10, NOW).unwrap());
+        let ours = ca("ca", 10, NOW).unwrap();
+        let theirs = ca("ca", 10, NOW).unwrap();
         let names = hosts(&["a"]);
         let leaf = node(&ours.certificate_pem, &ours.key_pem, &names, 1, NOW).unwrap();
         let issue = |certificate: &str, key: &str| node(certificate, key, &names, 1, NOW).unwrap_err();

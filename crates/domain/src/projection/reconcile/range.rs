@@ -92,7 +92,8 @@ mod tests {
             assert_eq!(pair[0].leaves().end, pair[1].leaves().start);
         }
         assert!(range.contains(range.first_key()) && range.contains(range.last_key()));
-        let (before, after) = (Range::new(2, 0xaa).unwrap(), Range::new(2, 0xac).unwrap());
+        let before = Range::new(2, 0xaa).unwrap();
+        let after = Range::new(2, 0xac).unwrap();
         assert!(!range.contains(before.last_key()) && !range.contains(after.first_key()));
         assert_eq!(range.first_key().bytes()[..3], [0xab, 0, 0]);
         assert_eq!(range.last_key().bytes()[..3], [0xab, 0xff, 0xff]);

@@ -80,7 +80,8 @@ async fn of_artifacts(
         Some(status) => Some(status.member.region.to_string()),
         None => (node == app.projections.identity().node).then(|| app.region.to_string()),
     };
-    let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut items = Vec::new();
+    let mut seen = BTreeSet::new();
     for (stamp, artifact) in changed.await?.into_iter().rev() {
         if seen.contains(&artifact) {
             continue;

@@ -382,7 +382,9 @@ impl Follower {
             let mut text = String::new();
             for event in &page.events {
                 let data = event_value(event)?.to_json();
-                let (ledger, sequence, event_type) = (page.ledger, event.sequence, &event.kind.event_type);
+                let ledger = page.ledger;
+                let sequence = event.sequence;
+                let event_type = &event.kind.event_type;
                 let _ = write!(text, "id: {ledger}-{sequence}\nevent: {event_type}\ndata: {data}\n\n");
             }
             if text.is_empty() && self.heartbeat <= Instant::now() {

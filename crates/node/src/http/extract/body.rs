@@ -236,7 +236,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn bodies_that_stall_take_no_memory_that_others_need() {
         let json = headers("application/json");
-        let (memory, tenant) = (BodyMemory::default(), TenantId::parse("a").unwrap());
+        let memory = BodyMemory::default();
+        let tenant = TenantId::parse("a").unwrap();
         let read = |bytes: usize| super::read_whole(memory.of_tenant(&tenant), &json, parts(&[bytes / 2, bytes / 2]));
         let mut many = tokio::task::JoinSet::new();
         (0..1_500).for_each(|_| drop(many.spawn(stalled(memory.of_tenant(&tenant)))));
@@ -247,7 +248,8 @@ mod tests {
         let kept = read(1 << 20).await.unwrap();
         let kinds = many.join_all().await;
         let count = |kind| kinds.iter().filter(|other| **other == kind).count();
-        let (refused, slow) = (count(Kind::Overloaded), count(Kind::SlowBody));
+        let refused = count(Kind::Overloaded);
+        let slow = count(Kind::SlowBody);
         assert!(refused + slow == 1_500 && slow > 0, "as long as there is memory they are waited for: {slow}");
         let scarce = |room: &mut BodyReservation| room.grow_to(96 << 20).is_err();
         assert!(scarce(&mut memory.of_tenant(&tenant)), "one body is there yet");

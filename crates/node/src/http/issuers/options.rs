@@ -194,7 +194,8 @@ fn issuer(table: &Toml) -> Result<IssuerOptions, String> {
     if rules.is_empty() {
         return Err("rules: must have at least one [[issuers.rules]], or no token is accepted".to_owned());
     }
-    let (ca_file, token_file) = (fields.text("ca_file", path)?, fields.text("token_file", path)?);
+    let ca_file = fields.text("ca_file", path)?;
+    let token_file = fields.text("token_file", path)?;
     Ok(IssuerOptions { url, audiences, token_type, keys, ca_file, token_file, rules })
 }
 

@@ -37,14 +37,16 @@ impl TenantIndex {
         if fact.transition().is_some_and(Transition::has_only_metadata) {
             return;
         }
-        let (stamp, artifact) = (fact.first, fact.artifact());
+        let stamp = fact.first;
+        let artifact = fact.artifact();
         insert_newest(&mut self.changed, stamp, artifact);
         let Some(transition) = fact.transition() else { return };
         if self.statuses.len() < LIST_MAX {
             self.statuses.extend(transition.status.clone());
         }
         for produced in transition.refs() {
-            let (key, Some(resolution)) = (&produced.key, &produced.resolution) else { continue };
+            let key = &produced.key;
+            let Some(resolution) = &produced.resolution else { continue };
             let name = PullRequestName { repository: RepositoryName::new(&key.target_repo), number: resolution.number };
             self.pull_requests.insert(hash(name), artifact.clone());
 

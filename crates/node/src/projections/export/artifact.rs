@@ -53,7 +53,8 @@ impl Artifact {
             line.occurred_at = self.has_times.then(|| fact.place().time().to_text());
             line
         };
-        let (mut original, mut whole) = (Vec::new(), Vec::new());
+        let mut original = Vec::new();
+        let mut whole = Vec::new();
         for produced in transition.refs() {
             let is_new = self.opened.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(&produced.key));
             original.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref().filter(|_| !is_new)));

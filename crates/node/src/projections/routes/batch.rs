@@ -158,7 +158,8 @@ impl Batch {
             };
             let in_flight = self.in_flight.front_mut();
             let has_answers_to_come = in_flight.is_some();
-            let (reads, deadline) = (is_open && self.lines.has_room(), self.lines.deadline(began));
+            let reads = is_open && self.lines.has_room();
+            let deadline = self.lines.deadline(began);
             // Stopping first: it must not wait for a busy client. Then answers: they make room for what is read.
             tokio::select! {
                 biased;

@@ -201,7 +201,8 @@ impl Follower {
     }
 
     fn change_event(&self, change: &Change) -> String {
-        let (version, is_retired) = (change.token.to_text(), change.status.is_none());
+        let version = change.token.to_text();
+        let is_retired = change.status.is_none();
         let data = v1::Change {
             artifact_id: change.artifact.to_string(),
             committed_version: (!is_retired).then(|| version.clone()),

@@ -97,7 +97,8 @@ async fn recent_conflicts(
     let mut candidates = of_refs.await?;
     candidates.extend(app.projections.artifacts_with_reuses(tenant, REUSES_READ_MAX)?);
     candidates.retain(|stamp, _| Some(stamp.time) >= since);
-    let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut items = Vec::new();
+    let mut seen = BTreeSet::new();
     for artifact in candidates.into_values().rev().filter(|artifact| seen.insert(artifact.clone())) {
         if app.projections.cursor(tenant, &artifact).await?.is_none() {
             continue;

@@ -66,7 +66,8 @@ async fn read(
     Reach { retired, hidden }: Reach,
     paging: Paging,
 ) -> Result<Response, ApiError> {
-    let (tenant, limit) = (&caller.tenant, paging.limit());
+    let tenant = &caller.tenant;
+    let limit = paging.limit();
     let before = paging.after(List::History, Place::parse)?;
     let turns = &app.requests.turns.projections;
     let mut of_retired = None;
@@ -91,7 +92,8 @@ async fn read(
 
 fn entry(Past { fact, status }: &Past, caller: &Caller) -> Option<HistoryEntry> {
     let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
-    let (produced_refs, callback) = (projection::produced_refs(fact.refs()), fact.transition()?.status.is_none());
+    let produced_refs = projection::produced_refs(fact.refs());
+    let callback = fact.transition()?.status.is_none();
     let Metadata { title, url } = fact.transition()?.metadata.clone();
     Some(HistoryEntry {
         transition_id,

@@ -172,7 +172,8 @@ impl Listing<'_> {
             let (since, artifact) = name.split_once(' ')?;
             Some((UnixNanos::new(since.parse().ok()?), ArtifactId::parse(artifact).ok()?))
         })?;
-        let (matches, start) = (|id: &str| search.matches(id), (order, after.as_ref()));
+        let matches = |id: &str| search.matches(id);
+        let start = (order, after.as_ref());
         let read = || app.projections.list_by_since(&caller.tenant, *filter, matches, start, paging.limit());
         let page = app.requests.turns.projections.run(caller, read).await??;
         let page = page.ok_or_else(|| ApiError::bad_request("order", TOO_MANY))?;

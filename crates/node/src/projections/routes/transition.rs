@@ -89,6 +89,7 @@ async fn read(plane: &ProjectionPlane, request: Request) -> Result<Intent, ApiEr
     let expectation = expectation(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
     let submission = submission(&text)?;
-    let (author, members_know_titles) = (plane.storable(&author), plane.members_know_titles());
+    let author = plane.storable(&author);
+    let members_know_titles = plane.members_know_titles();
     Ok(Intent { tenant, ack, post: Post { submission, expectation, author, members_know_titles } })
 }

@@ -78,7 +78,8 @@ impl Group<'_> {
             (submission.after.map(|after| after.stamp.time), "committed_version"),
         ];
         let Some((Some(time), field)) = times.into_iter().max() else { return Ok(()) };
-        let (now, told) = (self.now, Timestamp { time, node: self.state.clock.node() });
+        let now = self.now;
+        let told = Timestamp { time, node: self.state.clock.node() };
         let observed = self.state.clock.observe_told(now, told);
         let clock_lag = &self.state.options.clock_lag;
         observed.map_err(|drift| WriteError::AheadOfClock { field, time, now, drift, clock_lag: clock_lag() })

@@ -299,7 +299,8 @@ impl Group<'_> {
     /// Takes a fact out of the fingerprints. If a checkpoint holds it, that is noted with the commit: after a restart
     /// nothing else would tell that it is gone.
     fn discount(&mut self, tenant: &TenantId, removal: &Removal) {
-        let (key, hash) = (FactKey::of(tenant, &removal.known.fact), FactHash::of(tenant, &removal.known.fact));
+        let key = FactKey::of(tenant, &removal.known.fact);
+        let hash = FactHash::of(tenant, &removal.known.fact);
         let sequence = removal.known.location.sequence;
         self.state.fingerprint.remove_hash(hash);
         if self.state.shared.fingerprints.is_in_checkpoint(sequence) {

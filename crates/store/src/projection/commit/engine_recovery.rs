@@ -83,7 +83,8 @@ impl Disk {
     /// Asserts that committed >= synced >= `published`, and returns the first. A batch that is kept for recovery counts as committed.
     pub(crate) fn check(&self, published: u64) -> u64 {
         let unsynced = lock(&self.unsynced);
-        let (committed, synced) = (unsynced.sequence_after(unsynced.batches.len()), unsynced.synced);
+        let committed = unsynced.sequence_after(unsynced.batches.len());
+        let synced = unsynced.synced;
         assert!(unsynced.committed <= unsynced.batches.len(), "every unsynced batch is kept");
         assert!(committed >= synced, "committed {committed} >= synced {synced}");
         assert!(synced >= published, "synced {synced} >= published {published}");

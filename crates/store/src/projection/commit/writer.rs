@@ -176,7 +176,8 @@ impl Writer {
 
     /// Whether the data disk has room. A full disk is checked each time, so that writes resume as soon as possible.
     fn room(&mut self) -> Room {
-        let (now, options) = (self.committer.now(), &self.committer.state.options);
+        let now = self.committer.now();
+        let options = &self.committer.state.options;
         if self.had_room.and_then(|then| now.get().checked_sub(then.get())).is_some_and(|age| age < ROOM_VALID_NANOS) {
             return Room::Ample;
         }

@@ -23,7 +23,8 @@ pub(super) fn latest(
     since: Option<UnixNanos>,
     limit: usize,
 ) -> Result<Vec<Activity>, LedgerError> {
-    let (mut items, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut items = Vec::new();
+    let mut seen = BTreeSet::new();
     for event in ledger.recent_events(tenant).take(EVENTS_MAX) {
         let event = event?;
         if items.len() == limit || Some(event.origin.created_at) < since {
@@ -64,7 +65,8 @@ fn activity(ledger: &Ledger, tenant: &TenantId, event: &RecordedEvent) -> Result
             let package = ledger.package(tenant, package)?.filter(|package| package.producer.as_str() != PRODUCER);
             let Some(package) = package else { return Ok(None) };
             region = ledger.event(tenant, package.created_by)?.and_then(|created| created.region());
-            let (title, package_id) = (Some(package.subject.into()), Some(package.id.to_string()));
+            let title = Some(package.subject.into());
+            let package_id = Some(package.id.to_string());
             Some(Activity {
                 title,
                 package_id,
@@ -88,7 +90,8 @@ fn of_directive(event: directives::Event) -> Option<Activity> {
     let (url, state) = match event {
         directives::Event::Written { directive, frozen } => {
             let state = if frozen.is_some() { ActivityState::Frozen } else { ActivityState::Written };
-            let (title, revision) = (directive.title.map(String::from), frozen.map(RevisionNumber::number));
+            let title = directive.title.map(String::from);
+            let revision = frozen.map(RevisionNumber::number);
             return Some(Activity { title, revision, ..new(ActivityKind::Directive, directive.id.as_str(), state) });
         }
         directives::Event::Retired { directive } => {

@@ -108,7 +108,8 @@ impl GroupSender {
 
     async fn enqueue(&self, lines: Vec<Line>) -> Waiting {
         let mut posts = Vec::with_capacity(lines.len());
-        let (author, members_know_titles) = (self.plane.storable(&self.author), self.plane.members_know_titles());
+        let author = self.plane.storable(&self.author);
+        let members_know_titles = self.plane.members_know_titles();
         let lines = lines
             .into_iter()
             .map(|line| {
@@ -241,7 +242,8 @@ async fn under_replicated(
 /// said instead, by the place of the line.
 async fn unverifiable(sender: &GroupSender, lines: &[Named], outcomes: &[Outcome]) -> BTreeMap<usize, ApiError> {
     let asking = decided(lines, outcomes).filter_map(|(place, line, outcome)| {
-        let (transition, key) = (line.whole.as_ref()?, submitting::unknown_ref(outcome)?);
+        let transition = line.whole.as_ref()?;
+        let key = submitting::unknown_ref(outcome)?;
         Some(async move {
             let asked = submitting::ask_about_line(&sender.plane, &sender.tenant, transition, key).await;
             asked.err().map(|error| (place, error))
