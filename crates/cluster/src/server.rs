@@ -428,8 +428,10 @@ async fn ledger(context: &Context, peer: NodeId, body: Incoming) -> Result<Body,
         return Err(Refused::Status(NO_LEDGER));
     }
     let unavailable = Refused::Status(StatusCode::SERVICE_UNAVAILABLE);
-    let ledger = context.ledger.get().and_then(WeakConsensus::upgrade).filter(|_| !context.is_out_of_ledger());
-    let Some(ledger) = ledger else { return Err(unavailable) };
+    if context.is_out_of_ledger() {
+        return Err(unavailable);
+    }
+    let Some(ledger) = context.ledger.get().and_then(WeakConsensus::upgrade) else { return Err(unavailable) };
     let question = peer::ledger::decode_question(&frame_of(body).await?)?;
     match ledger.answer(peer, question).await {
         Ok(answer) => Ok(whole(peer::ledger::encode_answer(&answer))),

@@ -128,7 +128,7 @@ impl Cluster {
                 heard.entry(region.as_str()).or_insert((false, region)).0 |= is_heard;
             }
             Freshness {
-                staleness: oldest.filter(|_| has_caught_up),
+                staleness: if has_caught_up { oldest } else { None },
                 regions_missing: heard
                     .into_values()
                     .filter(|(heard, _)| !heard)

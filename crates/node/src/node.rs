@@ -222,7 +222,7 @@ fn product_settings(
             has_test_controls: options.has_test_controls,
             has_closed_ledger: app.runs_only_projections && has_ledger,
         },
-        connector: platform.github.take().filter(|_| !app.runs_only_projections),
+        connector: if app.runs_only_projections { None } else { platform.github.take() },
     })
 }
 
@@ -316,9 +316,9 @@ fn is_of_cluster(projections: &Projections) -> Result<bool, StartError> {
 /// The default address for clients: that of the listener, with the advertised host if it listens on all addresses.
 fn http_address(listens: SocketAddr, advertised: Option<&str>) -> String {
     let host = advertised.and_then(|address| address.rsplit_once(':')).map(|(host, _)| host);
-    match host.filter(|_| listens.ip().is_unspecified()) {
-        Some(host) => format!("{host}:{}", listens.port()),
-        None => listens.to_string(),
+    match host {
+        Some(host) if listens.ip().is_unspecified() => format!("{host}:{}", listens.port()),
+        _ => listens.to_string(),
     }
 }
 

@@ -67,7 +67,10 @@ fn steady_times(events: &[Event], lasting: Duration) -> Option<Vec<(Range<Durati
 
 pub(crate) fn broken(plan: &Plan, attempts: &[Attempt]) -> Vec<String> {
     let is_judged = plan.scenario.nodes() == 3 && (1..=3).all(|node| !plan.scenario.region_of(node).is_apart);
-    let times = steady_times(&plan.faults, plan.scenario.lasting).filter(|_| is_judged);
+    if !is_judged {
+        return Vec::new();
+    }
+    let times = steady_times(&plan.faults, plan.scenario.lasting);
     // A ledger cannot finish forming while a future voter is down.
     let is_write = |attempt: &&Attempt| attempt.service == Service::Ledger && attempt.has_succeeded;
     let formed = attempts.iter().filter(is_write).map(|attempt| attempt.told).min().unwrap_or(Duration::MAX);

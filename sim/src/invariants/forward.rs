@@ -21,7 +21,10 @@ pub fn broken(run: &Run) -> Vec<String> {
             }
         }
         for (id, posted) in &run.seen.posted {
-            let Some(key) = posted.resolves.as_ref().filter(|_| !is_retired(posted.artifact())) else { continue };
+            let Some(key) = &posted.resolves else { continue };
+            if is_retired(posted.artifact()) {
+                continue;
+            }
             let refs = copy.shown(posted.artifact(), id).and_then(|_| copy.artifacts.get(posted.artifact()));
             if refs.is_some_and(|artifact| artifact.refs.get(key) == Some(&false)) {
                 broken.push(format!("n{} shows the ref {key} as pending, which {id} resolved", copy.node));

@@ -21,7 +21,9 @@ const VIOLATIONS_MAX: usize = 10;
 pub(crate) fn broken(run: &Run, history: &QueueHistory) -> Vec<String> {
     let mut broken = built_twice(history);
     // A ledger that goes on from a survivor may have lost requests, and reuses their numbers.
-    if let Some(copy) = history.copies.first().filter(|_| !run.is_ledger_recovered) {
+    if !run.is_ledger_recovered
+        && let Some(copy) = history.copies.first()
+    {
         let checks = [false_verdicts, lost_reports, wrong_ingests, needless_requests, exceeded_slots, wrong_promotions];
         broken.extend(checks.iter().flat_map(|check| check(history, copy)));
         broken.extend(projects::lost_results(history, copy));

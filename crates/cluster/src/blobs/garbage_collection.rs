@@ -56,7 +56,10 @@ pub(super) async fn collect_bucket(bucket: &Bucket, consensus: &Consensus) {
         sleep(TICK).await;
         history.record(began.elapsed(), consensus.now());
         let Ok(status) = consensus.status() else { continue };
-        let Some(id) = status.id.filter(|_| status.leader == Some(consensus.node())) else { continue };
+        if status.leader != Some(consensus.node()) {
+            continue;
+        }
+        let Some(id) = status.id else { continue };
         let ledger = consensus.ledger();
         // A lagging replica of the ledger does not know all references, so it catches up before a sweep.
         let surely_old = history.past_for(REMEMBERED_FOR);
@@ -68,9 +71,10 @@ pub(super) async fn collect_bucket(bucket: &Bucket, consensus: &Consensus) {
                 bucket.claim(id, &ledger.former()?).await?;
                 claimed_for = Some(id);
             }
-            let strays_before = match surely_old.filter(|_| are_strays_due) {
-                Some(surely_old) => Some(strays_before(ledger, BUCKET_GRACE_HOURS, consensus.now())?.min(surely_old)),
-                None => None,
+            let strays_before = if are_strays_due && let Some(surely_old) = surely_old {
+                Some(strays_before(ledger, BUCKET_GRACE_HOURS, consensus.now())?.min(surely_old))
+            } else {
+                None
             };
             for (tenant, _) in ledger.stream_heads()? {
                 bucket.remove_dropped(&mut removed, &tenant, ledger).await?;

@@ -27,7 +27,10 @@ struct RepairInputs {
 impl BlobStore {
     /// Repairs replicas, and evicts surplus ones if the disk is short of space, until the node stops.
     pub async fn repair_replicas(self) {
-        let Some(cluster) = self.cluster.clone().filter(|_| self.bucket.is_none()) else { return };
+        if self.bucket.is_some() {
+            return;
+        }
+        let Some(cluster) = self.cluster.clone() else { return };
         let mut before = RepairInputs::default();
         let mut ticks = 0;
         loop {

@@ -293,7 +293,10 @@ fn decide_in_epoch(
     now: UnixNanos,
 ) -> Result<Decision, LedgerError> {
     let decision = decide(draft, command, now)?;
-    let Some(ledger) = continued.filter(|_| matches!(decision, Decision::Event(_))) else { return Ok(decision) };
+    if !matches!(decision, Decision::Event(_)) {
+        return Ok(decision);
+    }
+    let Some(ledger) = continued else { return Ok(decision) };
     Ok(begin_epoch(draft, ledger, now)?.map_or(decision, Decision::Event))
 }
 

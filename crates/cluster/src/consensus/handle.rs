@@ -271,7 +271,7 @@ impl Consensus {
             id: seat.as_ref().map(|seat| seat.id.ledger),
             other: self.shared.divergence.other_ledger(),
             state,
-            leader: seat.as_ref().filter(|_| has_leader).and_then(|seat| seat.leader()),
+            leader: if has_leader { seat.as_ref().and_then(|seat| seat.leader()) } else { None },
             voters: seat.iter().flat_map(|seat| seat.voters().all().into_values()).collect(),
             applied: applied.events,
             digest: applied.state,

@@ -42,7 +42,10 @@ async fn watch_entries(shared: &Shared) {
         let is_slow = |seat: &Arc<Seat>| {
             (is_in_flight && unchanged.is_some()) || seat.quorum_silence() > Some(shared.timing().election)
         };
-        if let Some(seat) = seat.filter(is_slow).filter(|_| !is_stalled && !planted::has(Bug::SlowVoterLost)) {
+        if let Some(seat) = seat.filter(is_slow)
+            && !is_stalled
+            && !planted::has(Bug::SlowVoterLost)
+        {
             poll_voters(shared, &seat).await;
         }
     }

@@ -82,7 +82,9 @@ impl RaftNetworkV2<Types> for Client {
         _: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let Network { peers, disk, acknowledged, .. } = &self.network;
-        if let Some(committed) = request.leader_commit.filter(|_| !planted::has(Bug::DecidedUnsynced)) {
+        if let Some(committed) = request.leader_commit
+            && !planted::has(Bug::DecidedUnsynced)
+        {
             // The followers can commit without the leader's disk, but every answer waits for it. So a leader whose disk is far behind
             // theirs falls silent here, and they elect a faster one.
             let synced = timeout(WRITE_TIMEOUT, disk.synced(committed.index));

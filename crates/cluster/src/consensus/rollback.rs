@@ -32,7 +32,7 @@ pub(super) struct Acknowledged(Mutex<(u64, BTreeMap<SeatId, u64>)>);
 impl Acknowledged {
     pub(super) fn by(&self, follower: SeatId, leader: Ballot) -> Option<u64> {
         let (term, indexes) = &*lock(&self.0);
-        indexes.get(&follower).copied().filter(|_| *term == leader.term)
+        if *term == leader.term { indexes.get(&follower).copied() } else { None }
     }
 
     pub(super) fn record(&self, follower: SeatId, leader: Ballot, index: u64) {

@@ -121,7 +121,7 @@ fn status(shared: &Shared, seat: Option<&Seat>) -> Result<Answer, LedgerError> {
         digest: state.sum,
         fold_version: FOLD_VERSION,
         // A leaving member reports no seat, so that the leader replaces it.
-        seat: seat.filter(|_| shared.is_member(shared.node)).map(|seat| seat.id),
+        seat: if shared.is_member(shared.node) { seat.map(|seat| seat.id) } else { None },
         leader: candidate.or_else(|| seat.filter(has_leader).and_then(Seat::leader)),
     })
 }

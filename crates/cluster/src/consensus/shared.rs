@@ -283,7 +283,11 @@ impl LeaderContact {
     /// Records since when this node has been the leader of other voters.
     pub(super) fn observe_role(&self, seat: &Seat) {
         let mut since = lock(&self.leading_since);
-        *since = since.or_else(|| Some(Instant::now())).filter(|_| seat.is_leader() && !seat.leads_alone());
+        if seat.is_leader() && !seat.leads_alone() {
+            since.get_or_insert_with(Instant::now);
+        } else {
+            *since = None;
+        }
     }
 
     pub(super) fn record_poll(&self) {

@@ -64,8 +64,8 @@ pub(crate) async fn leave(context: &Context, patience: Duration) -> Result<(), L
         return Err(LeaveError::SharedId);
     }
     if !context.lifecycle.has_left() {
-        if let Some(ledger) =
-            context.ledger.get().and_then(WeakConsensus::upgrade).filter(|_| context.roster.size() > 1)
+        if context.roster.size() > 1
+            && let Some(ledger) = context.ledger.get().and_then(WeakConsensus::upgrade)
         {
             check_leave(&ledger).await?;
         }

@@ -356,7 +356,7 @@ impl<'a> Follower<'a> {
 
     /// Advances the watermark over the facts that the filter has left out.
     fn skip_filtered(&mut self, pulse: &Pulse) {
-        let as_of = self.reading(pulse.clock).filter(|_| pulse.told == pulse.durable);
+        let as_of = if pulse.told == pulse.durable { self.reading(pulse.clock) } else { None };
         if pulse.told > self.at.sequence {
             let Position { node: peer, incarnation, sequence: after } = self.at;
             self.at.sequence = pulse.told;

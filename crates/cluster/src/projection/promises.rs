@@ -30,7 +30,10 @@ pub(crate) fn closed_time(context: &Context) -> ClosedTime {
 
 fn promised_by_all(context: &Context) -> Option<ClosedTime> {
     // Until it is ready, there may be members that the node has not heard of.
-    let own = own_promise(context).filter(|_| context.lifecycle.is_ready() && !context.lifecycle.awaits_contact())?;
+    if !context.lifecycle.is_ready() || context.lifecycle.awaits_contact() {
+        return None;
+    }
+    let own = own_promise(context)?;
     context.roster.view(|peers| {
         let mut awaited =
             peers.values().filter(|peer| peer.counts_for_staleness() && !planted::has(Bug::ClosedTooEarly));

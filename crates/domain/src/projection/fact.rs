@@ -76,7 +76,8 @@ impl Fact {
     }
 
     pub fn place(&self) -> Place {
-        Place::new(self.occurred_at.filter(|_| !planted::has(Bug::ArrivalWins)), self.first)
+        let occurred_at = if planted::has(Bug::ArrivalWins) { None } else { self.occurred_at };
+        Place::new(occurred_at, self.first)
     }
 
     pub fn author(&self) -> Option<&Author> {

@@ -200,7 +200,10 @@ impl Projection {
         successor: Option<&Fact>,
         history: &H,
     ) -> Result<(), H::Error> {
-        let Some(transition) = known.transition().filter(|_| !self.hides(known.place())) else { return Ok(()) };
+        let Some(transition) = known.transition() else { return Ok(()) };
+        if self.hides(known.place()) {
+            return Ok(());
+        }
         if self.winner.as_ref().is_some_and(|winner| winner.place == known.place()) {
             self.winner = self.latest_before(known.place(), history, Winner::of)?;
         }
@@ -291,7 +294,10 @@ impl Projection {
 
     /// Applies a fact, unless a tombstone hides it: rules 2 and 3.
     fn apply(&mut self, rows: &mut RefRows, fact: &Fact) -> Vec<RefKey> {
-        let Some(transition) = fact.transition().filter(|_| !self.hides(fact.place())) else { return Vec::new() };
+        let Some(transition) = fact.transition() else { return Vec::new() };
+        if self.hides(fact.place()) {
+            return Vec::new();
+        }
         if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
             self.winner = Winner::of(fact);
         }

@@ -26,12 +26,13 @@ pub enum Expectation {
 
 impl Expectation {
     pub fn holds(&self, projection: &Projection, artifact: &ArtifactId) -> bool {
-        let token = || projection.token(artifact).filter(|_| projection.is_visible());
         match self {
             Self::Any => true,
             Self::Present => projection.is_visible(),
             Self::Absent => !projection.is_visible(),
-            Self::OneOf(tokens) => token().is_some_and(|token| tokens.contains(&token)),
+            Self::OneOf(tokens) => {
+                projection.is_visible() && projection.token(artifact).is_some_and(|token| tokens.contains(&token))
+            }
         }
     }
 }
@@ -106,15 +107,19 @@ pub fn judge(
     }
     let is_before_retirement =
         occurred_at.zip(projection.tombstone).is_some_and(|(time, tombstone)| time < tombstone.time);
-    if let Some((key, _)) = resolved.first().filter(|_| is_before_retirement && transition.status.is_none()) {
+    if is_before_retirement
+        && transition.status.is_none()
+        && let Some((key, _)) = resolved.first()
+    {
         return Err(Refusal::HiddenRef { key: (*key).clone() });
     }
     if !expectation.holds(projection, &transition.artifact) {
-        let token = projection.token(&transition.artifact).filter(|_| projection.is_visible());
+        let token = if projection.is_visible() { projection.token(&transition.artifact) } else { None };
         return Err(Refusal::Moved { token });
     }
     for (key, resolution) in resolved {
-        judge_resolution(transition, key, resolution, rows.get(key).filter(|_| projection.is_visible()))?;
+        let row = if projection.is_visible() { rows.get(key) } else { None };
+        judge_resolution(transition, key, resolution, row)?;
     }
     Ok(if known.is_some() { Verdict::Resolve } else { Verdict::Accept })
 }

@@ -172,11 +172,17 @@ mod laws {
         fn take(&mut self, step: &ReplicaOperation) {
             self.pass(1);
             match step {
-                ReplicaOperation::Post { node, id, age } => self.post(*node, *id, age.filter(|_| self.is_unbounded)),
+                ReplicaOperation::Post { node, id, age } => {
+                    let age = if self.is_unbounded { *age } else { None };
+                    self.post(*node, *id, age);
+                }
                 ReplicaOperation::Retire { node } => self.retire(*node),
                 ReplicaOperation::Tell { from, to, picks } => {
                     let keys: Vec<FactKey> = self.purging[*from].facts.keys().copied().collect();
-                    for key in picks.iter().filter(|_| !keys.is_empty()).map(|pick| pick.get(&keys)) {
+                    if keys.is_empty() {
+                        return;
+                    }
+                    for key in picks.iter().map(|pick| pick.get(&keys)) {
                         for replicas in [&mut self.purging, &mut self.keeping] {
                             let fact = replicas[*from].facts[key].clone();
                             replicas[*to].take(&fact);

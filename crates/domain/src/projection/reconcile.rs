@@ -261,7 +261,9 @@ impl Reconciliation {
     /// Chooses the ranges to fetch next: as many as one question can name the facts of, and at least one.
     fn choose_ranges(&mut self, own: &impl Summary) {
         let mut named = 0_u64;
-        while let Some(range) = self.wanted.last().filter(|_| self.fetching.len() < RANGES_MAX) {
+        while self.fetching.len() < RANGES_MAX
+            && let Some(range) = self.wanted.last()
+        {
             named = named.saturating_add(own.fingerprint(*range).count);
             if named > DIGESTS_MAX as u64 && !self.fetching.is_empty() {
                 break;

@@ -75,7 +75,10 @@ pub(crate) async fn start(
     supervisor: &mut Supervisor,
     seed: u64,
 ) -> Option<(Consensus, LedgerTasks)> {
-    let Some(storage) = platform.ledger.take().filter(|_| peers.have_ledgers()) else {
+    if !peers.have_ledgers() {
+        platform.ledger = None;
+    }
+    let Some(storage) = platform.ledger.take() else {
         if let Peers::Members(cluster) = peers {
             cluster.run_without_ledger();
         }

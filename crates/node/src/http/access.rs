@@ -148,7 +148,8 @@ impl Access {
     /// Authorizes a request on the data of its tenant.
     pub(crate) fn authorize(&self, headers: &HeaderMap, need: impl Into<Need>) -> Result<Caller, ApiError> {
         let need = need.into();
-        self.unless_open(self.anonymous.as_ref().filter(|_| need.is_read()), headers, need)
+        let anonymous = if need.is_read() { self.anonymous.as_ref() } else { None };
+        self.unless_open(anonymous, headers, need)
     }
 
     /// Authorizes a request that reads only projections.

@@ -19,8 +19,10 @@ use crate::http::app::App;
 
 /// Whether this node cannot store a write to the ledger, and another member may.
 pub(crate) fn is_needed(app: &App) -> bool {
-    let cluster = app.cluster.as_ref().filter(|_| !app.runs_only_projections);
-    cluster.is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
+    if app.runs_only_projections {
+        return false;
+    }
+    app.cluster.as_ref().is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
 }
 
 pub(crate) async fn hand_on(app: App, request: Request<Body>) -> Result<Response, ApiError> {
@@ -37,7 +39,9 @@ pub(crate) async fn hand_on(app: App, request: Request<Body>) -> Result<Response
     let _marked = app.behind_mark.set().await.map_err(|_| disk_is_full())?;
     match cluster.hand_on(request).await {
         Ok(response) => {
-            if let Some(ledger) = app.ledger.as_ref().filter(|_| response.status().is_success()) {
+            if response.status().is_success()
+                && let Some(ledger) = &app.ledger
+            {
                 ledger.note_write_elsewhere();
             }
             let (head, body) = response.into_parts();

@@ -110,7 +110,7 @@ async fn rollout_obstacle(app: &App) -> Option<String> {
         }
         // Such a node is not cut off: its own version or settings keep it out.
         let is_connected = cluster.members().iter().any(|member| member.is_connected);
-        if let Some(refusal) = cluster.seed_refusal().filter(|_| !is_connected) {
+        if !is_connected && let Some(refusal) = cluster.seed_refusal() {
             return Some(refusal);
         }
     }

@@ -44,7 +44,10 @@ impl Slot {
 
     /// Exchanges an extra slot for a regular one, if one is free now or soon.
     pub(crate) async fn upgrade(&self) -> bool {
-        let Some((room, _)) = self.0.others.as_ref().filter(|_| !self.is_regular()) else { return true };
+        let Some((room, _)) = &self.0.others else { return true };
+        if self.is_regular() {
+            return true;
+        }
         let patience = if self.is_patient() { PATIENCE } else { Duration::ZERO };
         let Ok(Ok(permit)) = time::timeout(patience, Arc::clone(room).acquire_owned()).await else { return false };
         *self.permit() = permit;

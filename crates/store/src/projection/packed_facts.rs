@@ -76,13 +76,18 @@ impl Packing {
 
     /// The bytes of the fact at a location, if it is here and was not removed.
     pub(crate) fn get(&self, location: FactLocation) -> Option<&[u8]> {
-        let fact = self.facts.get(usize::from(location.offset)).filter(|_| self.first == location.pack())?;
+        if self.first != location.pack() {
+            return None;
+        }
+        let fact = self.facts.get(usize::from(location.offset))?;
         (!fact.is_empty()).then_some(fact)
     }
 
     /// Removes the fact at a location, if it is here.
     pub(crate) fn remove(&mut self, location: FactLocation) {
-        if let Some(fact) = self.facts.get_mut(usize::from(location.offset)).filter(|_| self.first == location.pack()) {
+        if self.first == location.pack()
+            && let Some(fact) = self.facts.get_mut(usize::from(location.offset))
+        {
             fact.clear();
         }
     }

@@ -187,7 +187,9 @@ impl Projections {
     }
 
     async fn send(&self, work: Work, when_full: WhenFull) -> Result<Reply, WriteError> {
-        if let Some(fence) = self.fence().filter(|_| work.is_of_a_client()) {
+        if work.is_of_a_client()
+            && let Some(fence) = self.fence()
+        {
             return Err(WriteError::Fenced(fence));
         }
         if let Some(failure) =

@@ -143,7 +143,9 @@ impl Shared {
     /// Ends all waiting. A store that has failed stays so when it is closed.
     pub(crate) fn fail(&self, failure: StoreFailure) {
         let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
-        *known = known.filter(|_| failure == StoreFailure::Closed).or(Some(failure));
+        if known.is_none() || failure != StoreFailure::Closed {
+            *known = Some(failure);
+        }
         self.publish_failure(*known);
     }
 

@@ -39,8 +39,14 @@ fn degree(history: &QueueHistory, copy: &QueueCopy, commit: &str, project: &str)
     if request.results.is_none() || results.is_cut_off {
         return None;
     }
-    let base = results.base.as_ref().or(request.base.as_ref()).filter(|_| results.are_others_unaffected);
-    results.degrees.get(project).copied().or_else(|| degree(history, copy, base?, project))
+    if let Some(degree) = results.degrees.get(project) {
+        return Some(*degree);
+    }
+    if !results.are_others_unaffected {
+        return None;
+    }
+    let base = results.base.as_ref().or(request.base.as_ref())?;
+    degree(history, copy, base, project)
 }
 
 fn last_build<'a>(history: &'a QueueHistory, request: &ValidationRequest) -> Option<&'a RealBuild> {

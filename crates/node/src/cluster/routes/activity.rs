@@ -58,7 +58,7 @@ pub(super) async fn list_activity(
         app.ledger.as_ref().filter(|ledger| ledger.check_readable().is_ok() && !ledger.reads_may_go_back())
     {
         // If the artifacts fill the list, older events have no place in it.
-        let oldest = items.iter().map(|item| &item.at).min().filter(|_| items.len() == limit);
+        let oldest = if items.len() == limit { items.iter().map(|item| &item.at).min() } else { None };
         let since = oldest.and_then(|oldest| UnixNanos::parse(oldest));
         items.extend(of_ledger::latest(ledger.ledger(), &tenant, since, limit)?);
     }

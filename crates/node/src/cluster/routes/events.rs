@@ -169,7 +169,7 @@ impl Begin {
 fn sequence(text: &str) -> Result<Sequence, &'static str> {
     // No event ever has a greater one, and clients in other languages have no greater numbers.
     let is_valid = text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<i64>().is_ok();
-    let number = text.parse().ok().filter(|_| is_valid);
+    let number = if is_valid { text.parse().ok() } else { None };
     number.map(Sequence::new).ok_or("must be the sequence of an event, or 0, and less than 2^63")
 }
 

@@ -334,11 +334,11 @@ pub(super) async fn delete_cut(
 }
 
 fn set_cut(app: &App, overview: &Overview, is_cut: bool) -> Result<Response, ApiError> {
-    match app.cluster.as_ref().filter(|_| overview.settings.has_test_controls) {
-        Some(cluster) => {
-            cluster.set_cut(is_cut);
-            Ok(StatusCode::NO_CONTENT.into_response())
-        }
-        None => Err(ApiError::new(Kind::NoSuchRoute, "only a node of `plimsoll dev` can be disconnected")),
+    if overview.settings.has_test_controls
+        && let Some(cluster) = &app.cluster
+    {
+        cluster.set_cut(is_cut);
+        return Ok(StatusCode::NO_CONTENT.into_response());
     }
+    Err(ApiError::new(Kind::NoSuchRoute, "only a node of `plimsoll dev` can be disconnected"))
 }

@@ -71,13 +71,30 @@ pub(crate) fn preferred_wait(headers: &HeaderMap) -> Option<Wait> {
 pub(crate) fn wanted_ack(headers: &HeaderMap) -> Result<Ack, ApiError> {
     let mut lines = headers.get_all(&PLIMSOLL_ACK).iter();
     let Some(line) = lines.next() else { return Ok(Ack::Members(1)) };
-    let number = |digits: &str| digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()));
-    let ack = line.to_str().ok().and_then(|text| match text.split_once('=') {
-        None => number(text).map(Ack::Members),
-        Some((unit, digits)) => number(digits).filter(|_| unit.eq_ignore_ascii_case("regions")).map(Ack::Regions),
-    });
-    let rule = "must be one number of members, such as 2, or of regions, such as regions=2";
-    ack.filter(|_| lines.next().is_none()).ok_or_else(|| ApiError::bad_request("plimsoll-ack", rule))
+    let refusal = || {
+        let rule = "must be one number of members, such as 2, or of regions, such as regions=2";
+        ApiError::bad_request("plimsoll-ack", rule)
+    };
+    if lines.next().is_some() {
+        return Err(refusal());
+    }
+    line.to_str().ok().and_then(parse_ack).ok_or_else(refusal)
+}
+
+/// Reads `2` or `regions=2`.
+fn parse_ack(text: &str) -> Option<Ack> {
+    let (unit, digits) = match text.split_once('=') {
+        Some((unit, digits)) => (Some(unit), digits),
+        None => (None, text),
+    };
+    if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    match unit {
+        None => digits.parse().ok().map(Ack::Members),
+        Some(unit) if unit.eq_ignore_ascii_case("regions") => digits.parse().ok().map(Ack::Regions),
+        Some(_) => None,
+    }
 }
 
 /// Whether a refused line of a batch holds back what follows of its artifact.

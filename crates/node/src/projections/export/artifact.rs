@@ -57,7 +57,8 @@ impl Artifact {
         let mut whole = Vec::new();
         for produced in transition.refs() {
             let is_new = self.opened.insert(BuildHasherDefault::<DefaultHasher>::new().hash_one(&produced.key));
-            original.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref().filter(|_| !is_new)));
+            let original_resolution = if is_new { None } else { produced.resolution.as_ref() };
+            original.push(ProducedRef::from_parts(&produced.key, original_resolution));
             whole.push(ProducedRef::from_parts(&produced.key, produced.resolution.as_ref()));
         }
         if original == whole {

@@ -74,7 +74,7 @@ impl FeedAcks {
 impl Replication {
     /// Call this before the write.
     pub(super) fn begin(plane: &Arc<ProjectionPlane>, ack: Ack, written: Written) -> Self {
-        let _awaiting = plane.app.cluster.as_ref().filter(|_| !ack.is_local()).map(Cluster::awaiting);
+        let _awaiting = if ack.is_local() { None } else { plane.app.cluster.as_ref().map(Cluster::awaiting) };
         Self { plane: Arc::clone(plane), ack, written, _awaiting }
     }
 

@@ -77,7 +77,7 @@ pub(super) fn said(by: &Decider, caller: &Caller) -> Said {
         transition_id: by.transition.to_string(),
         stamp: by.place.stamp().to_string(),
         occurred_at: by.place.occurred_at().map(UnixNanos::to_text),
-        author: by.author.as_ref().filter(|_| caller.has_token).map(ToString::to_string),
+        author: if caller.has_token { by.author.as_ref().map(ToString::to_string) } else { None },
     }
 }
 

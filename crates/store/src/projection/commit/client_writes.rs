@@ -23,7 +23,9 @@ impl Group<'_> {
         let rows = self.rows(tenant, &head, [&submission.transition])?;
         let verdict =
             judge(&submission, &expectation, &head.projection, known.as_ref().map(|known| &known.fact), &rows)?;
-        if let Some(known) = known.as_ref().filter(|_| verdict == Verdict::Repeat) {
+        if verdict == Verdict::Repeat
+            && let Some(known) = &known
+        {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
         if !members_know_titles && !submission.transition.metadata.is_empty() {

@@ -333,7 +333,10 @@ impl Group<'_> {
         transitions: impl IntoIterator<Item = &'t Transition>,
     ) -> Result<RefRows, ReadError> {
         let mut rows = RefRows::default();
-        for transition in transitions.into_iter().filter(|_| head.projection.refs.count > 0) {
+        if head.projection.refs.count == 0 {
+            return Ok(rows);
+        }
+        for transition in transitions {
             self.staging.load_refs(tenant, transition, &head.refs, &mut rows)?;
         }
         Ok(rows)

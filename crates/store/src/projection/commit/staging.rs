@@ -98,14 +98,17 @@ impl<'a> Staging<'a> {
         let order = move |key: &[u8], other: &[u8]| if is_forward { key.cmp(other) } else { other.cmp(key) };
         std::iter::from_fn(move || {
             loop {
-                let (next, before) = match (staged.peek(), stored.peek()) {
-                    (Some((key, _)), Some(Ok((other, _)))) => (Some(*key), order(key, other)),
-                    (Some((key, _)), None) => (Some(*key), Ordering::Less),
-                    (_, _) => (None, Ordering::Greater),
+                let Some(&(key, _)) = staged.peek() else { return stored.next().map(|row| Ok(row?)) };
+                let staged_to_stored = match stored.peek() {
+                    Some(Ok((stored_key, _))) => order(key, stored_key),
+                    Some(Err(_)) => Ordering::Greater,
+                    None => Ordering::Less,
                 };
-                let Some(key) = next.filter(|_| before.is_le()) else { return stored.next().map(|row| Ok(row?)) };
-                if before.is_eq() {
-                    stored.next();
+                match staged_to_stored {
+                    Ordering::Greater => return stored.next().map(|row| Ok(row?)),
+                    // The staged row replaces the stored row.
+                    Ordering::Equal => drop(stored.next()),
+                    Ordering::Less => {}
                 }
                 if let Some((_, Some(value))) = staged.next() {
                     return Some(Ok((key.to_vec(), value.to_vec())));
@@ -366,7 +369,10 @@ impl History for StagedHistory<'_, '_> {
 /// When an artifact was retired, if it still is and has more facts than its tombstone.
 pub(crate) fn retired_with_history(head: &StoredHead) -> Option<UnixNanos> {
     let has_history = head.history.recent.len() > 1 || head.history.apart.is_some();
-    head.projection.tombstone.filter(|_| has_history && !head.projection.is_visible()).map(|stamp| stamp.time)
+    if !has_history || head.projection.is_visible() {
+        return None;
+    }
+    head.projection.tombstone.map(|stamp| stamp.time)
 }
 
 /// Applies the changes of a merge to the refs of a head.
