@@ -22,9 +22,9 @@ use crate::clock::NodeClock;
 use crate::consensus::{self, Consensus, ConsensusOptions, Unanswered};
 use crate::context::Context;
 use crate::members::clock_fence;
-use crate::members::handing_on::{self, HandedOn};
 use crate::members::leaving::{self, LeaveError};
 use crate::members::ledger_links::LedgerLinks;
+use crate::members::proxy::{self, ProxiedRequest};
 use crate::members::roster_sync::ROSTER_NOTE;
 use crate::net::security::{Network, Security};
 use crate::projection::acknowledging::{self, Ack, Awaiting};
@@ -142,15 +142,15 @@ impl Cluster {
         clock_fence::checked(&self.context).await;
     }
 
-    /// Hands a client's request to another member, and returns its response.
-    pub async fn hand_on(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, Unanswered> {
-        handing_on::hand_on(&self.context, request).await
+    /// Proxies a client's request to another member, and returns its response.
+    pub async fn proxy_request(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, Unanswered> {
+        proxy::proxy_request(&self.context, request).await
     }
 
-    /// The requests that other members hand to this node. A node calls this once.
-    pub fn take_handed_on(&self) -> mpsc::Receiver<HandedOn> {
+    /// The requests that other members proxy to this node. A node calls this once.
+    pub fn take_proxied_requests(&self) -> mpsc::Receiver<ProxiedRequest> {
         let (taker, requests) = mpsc::channel(1);
-        drop(self.context.handing_on.taker.set(taker));
+        drop(self.context.proxy.taker.set(taker));
         requests
     }
 

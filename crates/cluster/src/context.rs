@@ -2,8 +2,8 @@
 
 pub(crate) mod clock_check;
 pub(crate) mod contact;
-pub(crate) mod handing_on;
 pub(crate) mod lifecycle;
+pub(crate) mod proxy;
 pub(crate) mod seeds;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -22,8 +22,8 @@ use tokio::time::Instant;
 
 use self::clock_check::ClockCheck;
 use self::contact::Probes;
-use self::handing_on::HandingOn;
 use self::lifecycle::Lifecycle;
+use self::proxy::Proxy;
 use self::seeds::Seeds;
 use crate::clock::NodeClock;
 use crate::consensus::WeakConsensus;
@@ -56,7 +56,7 @@ pub(crate) struct Context {
     pub(crate) cut: watch::Sender<bool>,
     pub(crate) failure_detector: mpsc::Sender<Input>,
     pub(crate) probes: Probes,
-    pub(crate) handing_on: HandingOn,
+    pub(crate) proxy: Proxy,
     pub(crate) projections: Projections,
     /// Set when the node starts its ledger.
     pub(crate) ledger: OnceLock<WeakConsensus>,

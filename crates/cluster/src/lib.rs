@@ -15,6 +15,7 @@ pub mod cluster;
 pub mod consensus;
 mod context;
 mod counters;
+mod deprecated;
 mod error;
 pub mod members;
 mod mutex;

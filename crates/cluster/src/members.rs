@@ -10,13 +10,19 @@ pub(crate) mod cluster_id;
 pub(crate) mod condition;
 pub(crate) mod duplicate_nodes;
 pub(crate) mod failure_detector;
-pub mod handing_on;
 pub mod leaving;
 pub(crate) mod ledger_links;
 mod ledger_members;
 pub(crate) mod link_pool;
 pub(crate) mod probing;
+pub mod proxy;
 pub(crate) mod reconnecting;
 mod reverse_links;
 pub(crate) mod roster;
 pub(crate) mod roster_sync;
+
+/// Renamed.
+#[deprecated(note = "is `proxy`")]
+pub mod handing_on {
+    pub use super::proxy::{BODY_BYTES_MAX, ProxiedRequest as HandedOn};
+}

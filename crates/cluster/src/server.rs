@@ -31,7 +31,7 @@ use crate::members::cluster_id::{self, Claim};
 use crate::members::duplicate_nodes::superseded;
 use crate::members::failure_detector::input::Input;
 use crate::members::ledger_links::{self, ECHO_BYTES, LEDGER_FROM, LEDGER_TO, NO_LEDGER};
-use crate::members::{admission, clock_readings, condition, handing_on};
+use crate::members::{admission, clock_readings, condition, proxy};
 use crate::net::link::{
     Body, CONNECTION_WINDOW, FrameReader, HORIZON_HEADER, LinkError, ROOT, RefusedByUs, STREAM_WINDOW, streamed, whole,
 };
@@ -174,8 +174,8 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
     if request.method() == Method::CONNECT {
         return accept_tunnel(&context, &caller, request);
     }
-    if caller.identity.get().is_some() && handing_on::is_handed_on(&request) {
-        return handing_on::answer(&context, request).await;
+    if caller.identity.get().is_some() && proxy::is_proxied(&request) {
+        return proxy::answer(&context, request).await;
     }
     let (head, body) = request.into_parts();
     let claim = cluster_id::claim_in(&head.headers);
@@ -204,9 +204,11 @@ async fn answer(context: Arc<Context>, caller: Arc<Caller>, request: Request<Inc
         ("promise", Some(_)) => Ok(whole(encode_no_promise())),
         ("ledger", Some((peer, ..))) => ledger(&context, *peer, body).await,
         (_, Some((peer, ..))) if let Some(target) = node_after(LEDGER_TO, question) => {
-            pass_on(&context, (*peer, target), body).await
+            relay_rpc(&context, (*peer, target), body).await
         }
-        (_, Some(_)) if let Some(asker) = node_after(LEDGER_FROM, question) => passed_on(&context, asker, body).await,
+        (_, Some(_)) if let Some(asker) = node_after(LEDGER_FROM, question) => {
+            answer_relayed_rpc(&context, asker, body).await
+        }
         ("echo", Some(_)) => bytes_of(body).await.map(|_| whole(vec![0; ECHO_BYTES])),
         ("blob", Some(_)) => blob(&context, body).await,
         ("hashes", Some(_)) => hashes(&context, body).await,
@@ -442,12 +444,12 @@ async fn ledger(context: &Context, peer: NodeId, body: Incoming) -> Result<Body,
     }
 }
 
-async fn pass_on(context: &Context, ends: (NodeId, NodeId), body: Incoming) -> Result<Body, Refused> {
-    ledger_links::pass_on(context, ends, bytes_of(body).await?.into()).await.map(whole).map_err(Refused::Status)
+async fn relay_rpc(context: &Context, ends: (NodeId, NodeId), body: Incoming) -> Result<Body, Refused> {
+    ledger_links::relay_rpc(context, ends, bytes_of(body).await?.into()).await.map(whole).map_err(Refused::Status)
 }
 
 /// Answers a request that came by a detour, if its asker could have connected.
-async fn passed_on(context: &Context, asker: NodeId, body: Incoming) -> Result<Body, Refused> {
+async fn answer_relayed_rpc(context: &Context, asker: NodeId, body: Incoming) -> Result<Body, Refused> {
     if context.roster.peer(asker, |peer| !peer.entry.gone) != Some(true) {
         return Err(Refused::Status(StatusCode::SERVICE_UNAVAILABLE));
     }

@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use crate::clock::NodeClock;
 use crate::context::clock_check::ClockCheck;
 use crate::context::contact::Probes;
-use crate::context::handing_on::HandingOn;
 use crate::context::lifecycle::Lifecycle;
+use crate::context::proxy::Proxy;
 use crate::context::seeds::Seeds;
 use crate::context::{Acks, Context};
 use crate::counters::Counters;
@@ -76,7 +76,7 @@ pub(crate) async fn start(
         cut: watch::Sender::default(),
         failure_detector,
         probes: Probes::default(),
-        handing_on: HandingOn::default(),
+        proxy: Proxy::default(),
         projections,
         ledger: OnceLock::new(),
         runs_without_ledger: AtomicBool::new(false),

@@ -8,7 +8,7 @@
 //! - [`extract`], [`page`], [`ledger`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks. [`metrics`]: those of the kernel.
-//! - [`remote_server`]: requests that the node itself sends. [`handing_on`]: those that it passes to another member.
+//! - [`remote_server`]: requests that the node itself sends. [`proxy`]: those that it proxies to another member.
 //! - [`secret`], [`signature`]: the tokens that the node sends, and the signatures of webhooks.
 
 pub mod access;
@@ -22,7 +22,6 @@ pub(crate) mod documented_problems;
 pub(crate) mod error;
 pub(crate) mod extract;
 pub(crate) mod freshness;
-pub(crate) mod handing_on;
 pub mod https;
 pub(crate) mod idle_connections;
 pub(crate) mod issuers;
@@ -32,6 +31,7 @@ pub(crate) mod middleware;
 pub(crate) mod mounted;
 pub(crate) mod page;
 pub(crate) mod probes;
+pub(crate) mod proxy;
 pub(crate) mod rate_limits;
 pub(crate) mod read_ahead;
 pub(crate) mod remote_server;

@@ -151,7 +151,7 @@ async fn start(
     let products = Arc::new(Products::start(&app, &mut supervisor, settings).map_err(FormatError::Read)?);
 
     let api = routes::api(ROUTES.mount(&app, &products), &app, &products, &options.cors_origins, random.draw());
-    start_handing_on(&app, &api, &mut supervisor);
+    start_proxy(&app, &api, &mut supervisor);
     let grace = options.shutdown_grace;
     let server = Server { api, app: app.clone(), date_header: platform.date_header, grace };
     let http = server::serve(platform.listener, server, options.connections_max);
@@ -267,11 +267,11 @@ fn start_kernel_tasks(app: &App, supervisor: &mut Supervisor, platform: &Platfor
     }
 }
 
-/// Starts both ends of what a member with a full disk hands on.
-fn start_handing_on(app: &App, api: &Api, supervisor: &mut Supervisor) {
+/// Starts both ends of the proxy that a member with a full disk uses.
+fn start_proxy(app: &App, api: &Api, supervisor: &mut Supervisor) {
     let Some(cluster) = &app.cluster else { return };
     // It catches the panics of handlers, as the server does.
-    supervisor.spawn_essential(api.clone().serve_handed_on(cluster.take_handed_on()));
+    supervisor.spawn_essential(api.clone().serve_proxied(cluster.take_proxied_requests()));
     let app = app.clone();
     supervisor.spawn_essential(async move { app.behind_mark.keep_clearing(app.ledger.as_ref()).await });
 }

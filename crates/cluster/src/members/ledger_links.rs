@@ -103,8 +103,8 @@ impl LedgerLinks {
     fn fallback(&self, node: NodeId, turn: usize) -> Option<(Link, String)> {
         let (direct, others): (Vec<_>, Vec<_>) =
             self.context.roster.links().into_iter().partition(|(other, _)| *other == node);
-        let passes_on = |link: &Link| link.version() >= PASSES_ON && !planted::has(Bug::NoDetour);
-        let detours = others.into_iter().filter(|(_, link)| passes_on(link));
+        let can_relay = |link: &Link| link.version() >= PASSES_ON && !planted::has(Bug::NoDetour);
+        let detours = others.into_iter().filter(|(_, link)| can_relay(link));
         let direct = direct.into_iter().map(|(_, link)| (link, "ledger".to_owned()));
         let mut routes: Vec<_> = direct.chain(detours.map(|(_, link)| (link, format!("{LEDGER_TO}{node}")))).collect();
         turn.checked_rem(routes.len()).map(|at| routes.swap_remove(at))
@@ -177,7 +177,7 @@ const fn had_no_effect(error: &LinkError) -> bool {
 }
 
 /// The third member's part of a detour. Status 503 tells the asker that the request had no effect.
-pub(crate) async fn pass_on(
+pub(crate) async fn relay_rpc(
     context: &Context,
     (asker, target): (NodeId, NodeId),
     frame: Vec<u8>,

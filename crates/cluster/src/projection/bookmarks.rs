@@ -37,12 +37,16 @@ pub enum Unusable {
 
 /// A position of another member.
 #[derive(Debug, Clone, Copy)]
-pub struct Foreign<'a> {
+pub struct PeerPosition<'a> {
     end: Position,
     portable: &'a Portable,
 }
 
-impl<'a> Foreign<'a> {
+/// Renamed.
+#[deprecated(note = "is `PeerPosition`")]
+pub type Foreign<'a> = PeerPosition<'a>;
+
+impl<'a> PeerPosition<'a> {
     /// The facts that the reader has seen for certain.
     pub fn seen(self) -> Result<&'a ClosedTime, Unusable> {
         Some(&self.portable.seen).filter(|seen| !seen.is_unknown()).ok_or(Unusable::NeverClosed)
@@ -56,7 +60,7 @@ impl Cluster {
     }
 
     /// Checks a position that this node did not give.
-    pub fn foreign<'a>(&self, bookmark: &'a Bookmark) -> Result<Foreign<'a>, Unusable> {
+    pub fn check_peer_position<'a>(&self, bookmark: &'a Bookmark) -> Result<PeerPosition<'a>, Unusable> {
         let end = bookmark.end();
         let incarnation = self.context.roster.peer(end.node, |peer| peer.entry.member.incarnation);
         match (incarnation, &bookmark.portable) {
@@ -64,12 +68,12 @@ impl Cluster {
             // The reader may have seen facts that no member has any more.
             (Some(incarnation), _) if incarnation != end.incarnation => Err(Unusable::Restored),
             (_, None) => Err(Unusable::NotPortable),
-            (_, Some(portable)) => Ok(Foreign { end, portable }),
+            (_, Some(portable)) => Ok(PeerPosition { end, portable }),
         }
     }
 
     /// Whether a closed time names every member. One that it leaves out has joined since, and may have brought old facts.
-    pub fn is_named_by(&self, closed: &ClosedTime) -> bool {
+    pub fn all_members_are_in(&self, closed: &ClosedTime) -> bool {
         closed.includes(self.node())
             && self.context.roster.view(|peers| peers.keys().all(|node| closed.includes(*node)))
     }
@@ -78,7 +82,7 @@ impl Cluster {
     pub fn portable(&self, seen: ClosedTime) -> Portable {
         let end = self.context.projections.progress();
         // No closed time of the members of `seen` proves that the facts of another one are there.
-        let latest = if self.is_named_by(&seen) { end.latest } else { UnixNanos::new(u64::MAX) };
+        let latest = if self.all_members_are_in(&seen) { end.latest } else { UnixNanos::new(u64::MAX) };
         Portable { seen, end: end.durable, latest }
     }
 
@@ -86,13 +90,13 @@ impl Cluster {
     pub fn first_unseen(&self, seen: &ClosedTime) -> Result<Position, ReadError> {
         let projections = &self.context.projections;
         // Marks go by time alone.
-        let sequence = if self.is_named_by(seen) { projections.marked_sequence(seen.time)? } else { 0 };
+        let sequence = if self.all_members_are_in(seen) { projections.marked_sequence(seen.time)? } else { 0 };
         Ok(Position { sequence, ..projections.position() })
     }
 
     /// Whether every fact is known to be here that the other member had when it gave the position.
-    pub fn has_reached(&self, foreign: Foreign<'_>) -> bool {
-        let Foreign { end, portable: Portable { seen, latest, .. } } = foreign;
+    pub fn has_reached(&self, position: PeerPosition<'_>) -> bool {
+        let PeerPosition { end, portable: Portable { seen, latest, .. } } = position;
         let covers_end =
             |fetched: Watermark| fetched.incarnation == end.incarnation && fetched.sequence >= end.sequence;
         self.context.roster.peer(end.node, |peer| covers_end(peer.fetched)) == Some(true)
@@ -101,22 +105,22 @@ impl Cluster {
 
     /// Waits until [`Cluster::has_reached`]. Promises take a heartbeat or two, and do not come while any member is away. So this also
     /// fetches what is missing from the member that gave the position. Cancel-safe.
-    pub async fn reach(&self, foreign: Foreign<'_>) -> Result<(), Unusable> {
+    pub async fn catch_up_to(&self, position: PeerPosition<'_>) -> Result<(), Unusable> {
         let fetching = async {
             loop {
-                match self.fetch(foreign).await {
-                    Ok(()) if self.has_reached(foreign) => return Ok(()),
+                match self.fetch(position).await {
+                    Ok(()) if self.has_reached(position) => return Ok(()),
                     // Its whole feed is here, and ends before the position.
                     Ok(()) => return Err(Unusable::Restored),
                     Err(error) => {
-                        tracing::debug!(peer = %foreign.end.node, %error, "cannot fetch what a read waits for");
+                        tracing::debug!(peer = %position.end.node, %error, "cannot fetch what a read waits for");
                     }
                 }
                 sleep(POLL_INTERVAL).await;
             }
         };
         let promised = async {
-            while !self.has_reached(foreign) {
+            while !self.has_reached(position) {
                 sleep(POLL_INTERVAL).await;
             }
         };
@@ -128,12 +132,12 @@ impl Cluster {
     }
 
     /// Runs anti-entropy with the member. If the feeds have brought all its facts, that is one round trip.
-    async fn fetch(&self, foreign: Foreign<'_>) -> Result<(), RunError> {
+    async fn fetch(&self, position: PeerPosition<'_>) -> Result<(), RunError> {
         let context = &*self.context;
-        let node = foreign.end.node;
+        let node = position.end.node;
         let fetching = context.roster.peer(node, |peer| Arc::clone(&peer.fetching)).ok_or(LinkError::Ended)?;
         let _turn = fetching.lock().await;
-        if self.has_reached(foreign) {
+        if self.has_reached(position) {
             return Ok(());
         }
         let link = context.roster.link(node).ok_or(LinkError::Ended)?;

@@ -76,14 +76,20 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// The promises that are due now that the feed has reached `told`, unless the follower has them already.
-    pub(crate) fn take_due(&mut self, context: &Context, follower: NodeId, wanted: &Wanted, told: u64) -> Vec<Promise> {
+    /// The promises that are due now that the feed has reached `sent_up_to`, unless the follower has them already.
+    pub(crate) fn take_due(
+        &mut self,
+        context: &Context,
+        follower: NodeId,
+        wanted: &Wanted,
+        sent_up_to: u64,
+    ) -> Vec<Promise> {
         let is_understood =
             context.roster.peer(follower, |peer| peer.entry.member.versions.newest >= HAS_PROMISES) == Some(true);
         if !is_understood || context.options.versions.newest < HAS_PROMISES {
             return Vec::new();
         }
-        let is_due = |(sequence, _): &mut (u64, Vec<Promise>)| *sequence <= told;
+        let is_due = |(sequence, _): &mut (u64, Vec<Promise>)| *sequence <= sent_up_to;
         let earlier = self.held.take_if(is_due);
         self.held.get_or_insert_with(|| {
             let promises = promises(context, wanted);

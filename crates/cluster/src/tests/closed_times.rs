@@ -75,10 +75,10 @@ async fn a_read_gets_the_facts_of_a_dead_member_from_the_node_that_has_told_them
     dying.stop().await;
     told.post("other", "t-3").await;
     let bookmark = bookmark(&told);
-    let foreign = asked.cluster.foreign(&bookmark).unwrap();
-    assert!(timeout(LONG, asked.cluster.reach(foreign)).await.is_err(), "it is cut off");
+    let position = asked.cluster.check_peer_position(&bookmark).unwrap();
+    assert!(timeout(LONG, asked.cluster.catch_up_to(position)).await.is_err(), "it is cut off");
     asked.cluster.set_cut(false);
-    timeout(LONG, asked.cluster.reach(foreign)).await.unwrap().unwrap();
+    timeout(LONG, asked.cluster.catch_up_to(position)).await.unwrap().unwrap();
     assert_eq!(asked.projections.fingerprint().unwrap().count, 3);
     assert!(closed(&told).time < latest(&told), "no promise has helped");
     stop_all(vec![told, asked]).await;
@@ -91,7 +91,7 @@ async fn a_position_can_be_read_at_after_its_node_has_died() {
     all_have_closed(&members, latest(&members[0])).await;
     let bookmark = bookmark(&members[0]);
     members.remove(0).stop().await;
-    assert!(members[0].cluster.has_reached(members[0].cluster.foreign(&bookmark).unwrap()));
+    assert!(members[0].cluster.has_reached(members[0].cluster.check_peer_position(&bookmark).unwrap()));
     stop_all(members).await;
 }
 
@@ -106,7 +106,7 @@ async fn a_closed_time_does_not_vouch_for_the_facts_of_a_member_that_it_does_not
     members.push(net.start(Spec::new(3, "ap")).await);
     until("it has joined", || members[0].cluster.size() == 3).await;
     let bookmark = Bookmark { portable: Some(members[0].cluster.portable(seen)), ..bookmark(&members[0]) };
-    assert!(!members[1].cluster.has_reached(members[1].cluster.foreign(&bookmark).unwrap()));
+    assert!(!members[1].cluster.has_reached(members[1].cluster.check_peer_position(&bookmark).unwrap()));
     stop_all(members).await;
 }
 
@@ -117,8 +117,8 @@ async fn a_position_beyond_the_end_of_its_feed_is_refused() {
     let mut bookmark = bookmark(&members[0]);
     bookmark.portable.iter_mut().for_each(|portable| (portable.end, portable.latest) = (99, UnixNanos::new(u64::MAX)));
     converged(&members, 1).await;
-    let foreign = members[1].cluster.foreign(&bookmark).unwrap();
-    assert_eq!(timeout(LONG, members[1].cluster.reach(foreign)).await, Ok(Err(Unusable::Restored)));
+    let position = members[1].cluster.check_peer_position(&bookmark).unwrap();
+    assert_eq!(timeout(LONG, members[1].cluster.catch_up_to(position)).await, Ok(Err(Unusable::Restored)));
     stop_all(members).await;
 }
 
@@ -156,7 +156,7 @@ async fn a_restored_node_has_its_own_later_writes_before_it_is_ready_and_its_old
     members.push(net.start(Spec { engine: snapshot, seed: 12, ..Spec::new(2, "us") }).await);
     until("it is ready", || members[1].cluster.is_ready()).await;
     assert_eq!(members[1].projections.fingerprint().unwrap().count, 2);
-    assert_eq!(members[0].cluster.foreign(&bookmark).err(), Some(Unusable::Restored));
+    assert_eq!(members[0].cluster.check_peer_position(&bookmark).err(), Some(Unusable::Restored));
     until("the restore is over", || !members[1].projections.is_restored().unwrap()).await;
     members[0].post("spec", "t-3").await;
     all_have_closed(&members, latest(&members[0])).await;
@@ -192,6 +192,6 @@ async fn positions_are_not_portable_beside_an_earlier_release() {
     converged(&members, 1).await;
     assert!(members.iter().all(|member| member.cluster.closed_time().is_none()));
     let plain = Bookmark { position: members[1].projections.position(), portable: None };
-    assert_eq!(members[0].cluster.foreign(&plain).err(), Some(Unusable::NotPortable));
+    assert_eq!(members[0].cluster.check_peer_position(&plain).err(), Some(Unusable::NotPortable));
     stop_all(members).await;
 }

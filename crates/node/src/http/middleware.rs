@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt as _, stream};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, header};
-use plimsoll_cluster::members::handing_on::HandedOn;
+use plimsoll_cluster::members::proxy::ProxiedRequest;
 use plimsoll_wire::problem::Kind;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ use super::issuers::refusal::Refusal;
 use super::ledger::LEDGER;
 use super::response::{NODE, PREFERENCE_APPLIED, REQUEST_ID};
 use super::response_memory::{Recipient, WhenFull};
-use super::{cors, handing_on, probes, unread_body};
+use super::{cors, probes, proxy, unread_body};
 use crate::http::app::App;
 use crate::metrics::RequestMetrics;
 
@@ -218,19 +218,19 @@ impl Api {
         B::Error: Into<axum::BoxError>,
     {
         let app = &self.observer.app;
-        if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && handing_on::is_needed(app) {
+        if (self.shortcuts.writes_to_ledger)(request.method(), request.uri().path()) && proxy::is_needed(app) {
             request.headers_mut().insert(REQUEST_ID, id.clone());
-            handing_on::hand_on(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
+            proxy::proxy_request(app.clone(), request.map(axum::body::Body::new)).boxed().left_future()
         } else {
             self.router.clone().call(request).map(|Ok(response)| Ok(response)).right_future()
         }
     }
 
     /// Answers the requests that other members hand on, until they stop. A node whose disk is full, or whose ledger is down, declines them.
-    pub(crate) async fn serve_handed_on(self, mut requests: mpsc::Receiver<HandedOn>) {
-        let answer = async |HandedOn { request, mut reply }: HandedOn| {
+    pub(crate) async fn serve_proxied(self, mut requests: mpsc::Receiver<ProxiedRequest>) {
+        let answer = async |ProxiedRequest { request, mut reply }: ProxiedRequest| {
             let app = &self.observer.app;
-            if handing_on::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
+            if proxy::is_needed(app) || app.ledger.is_none() || app.require(&[LEDGER]).is_err() {
                 return drop(reply.send(None));
             }
             let answering = async {

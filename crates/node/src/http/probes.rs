@@ -16,7 +16,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::error::kind_of;
-use super::handing_on;
+use super::proxy;
 use super::response::json;
 use crate::http::app::App;
 use crate::http::mounted::Mounted;
@@ -217,7 +217,7 @@ pub(crate) fn trouble(app: &App) -> Option<String> {
 }
 
 fn disk_trouble(app: &App) -> Option<String> {
-    if handing_on::is_needed(app) {
+    if proxy::is_needed(app) {
         return Some("the disk is full: other members take this node's writes to the ledger, and it refuses reads of the ledger after the first".to_owned());
     }
     is_disk_full(app).then(|| "the disk is full".to_owned())

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
 use plimsoll_cluster::cluster::Cluster;
-use plimsoll_cluster::projection::bookmarks::{Foreign, Unusable};
+use plimsoll_cluster::projection::bookmarks::{PeerPosition, Unusable};
 use plimsoll_store::projection::Bookmark;
 use plimsoll_wire::problem::Kind;
 use tokio::time::{Instant, sleep_until};
@@ -49,7 +49,7 @@ impl IntoParams for PreferWait {
 /// Which node has given a position.
 pub(super) enum Origin<'a> {
     Here,
-    Member(&'a Cluster, Foreign<'a>),
+    Member(&'a Cluster, PeerPosition<'a>),
 }
 
 impl<'a> Origin<'a> {
@@ -57,7 +57,7 @@ impl<'a> Origin<'a> {
         match &app.cluster {
             _ if app.projections.knows_from_reader(bookmark.end()) => Ok(Self::Here),
             _ if bookmark.position.node == app.projections.identity().node => Err(gone(Unusable::Restored)),
-            Some(cluster) => Ok(Self::Member(cluster, cluster.foreign(bookmark).map_err(gone)?)),
+            Some(cluster) => Ok(Self::Member(cluster, cluster.check_peer_position(bookmark).map_err(gone)?)),
             None => Err(gone(Unusable::NoMember)),
         }
     }
@@ -87,8 +87,8 @@ impl AtLeast {
     /// Waits for the position, until the deadline that the client has asked for.
     pub(super) async fn reach(&self, app: &App, caller: &Caller, deadline: Option<Instant>) -> Result<(), ApiError> {
         let Some(bookmark) = &self.position else { return Ok(()) };
-        let Origin::Member(cluster, foreign) = Origin::of(app, bookmark)? else { return Ok(()) };
-        if cluster.has_reached(foreign) {
+        let Origin::Member(cluster, position) = Origin::of(app, bookmark)? else { return Ok(()) };
+        if cluster.has_reached(position) {
             return Ok(());
         }
         let deadline = deadline.unwrap_or_else(|| Instant::now() + WAIT_DEFAULT);
@@ -98,7 +98,7 @@ impl AtLeast {
         tokio::select! {
             biased;
             () = stopped(&mut stopping) => Err(ApiError::stopping()),
-            reached = cluster.reach(foreign) => reached.map_err(gone),
+            reached = cluster.catch_up_to(position) => reached.map_err(gone),
             () = sleep_until(deadline) => {
                 let node = bookmark.position.node;
                 let detail = format!("this node may lack changes that node {node} had at that position: try again, with a longer `Prefer: wait=N`");

@@ -41,8 +41,8 @@ impl ReaderProgress {
                 let detail = "the node is still fetching the data of the other members";
                 return Err(ApiError::not_ready(detail));
             }
-            Origin::Member(cluster, foreign) => {
-                let seen = foreign.seen().map_err(gone)?;
+            Origin::Member(cluster, position) => {
+                let seen = position.seen().map_err(gone)?;
                 (cluster.first_unseen(seen)?, Some((seen.clone(), next.1)))
             }
         };
@@ -75,7 +75,7 @@ impl ReaderProgress {
     /// Whether other members would pass over the facts stamped up to a time. `None` where they take no position of this node.
     pub(super) fn has_closed(&self, app: &App, time: UnixNanos) -> Option<bool> {
         let (seen, cluster) = self.seen.as_ref().zip(app.cluster.as_ref())?;
-        Some(seen.time >= time && cluster.is_named_by(seen))
+        Some(seen.time >= time && cluster.all_members_are_in(seen))
     }
 
     /// The id of an event at a position, whose data was read before this call.

@@ -1,4 +1,4 @@
-//! Hands a client's request to another member, which answers it as if the client had asked there.
+//! Proxies a client's request to another member, which answers it as if the client had asked there.
 //!
 //! A node with a full disk needs this for writes to the ledger: it cannot apply their events, so it could not make their responses. The
 //! request travels as it is, with its token, below a prefix on the peer port. This module looks only at `Prefer`, which marks a long poll.
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::consensus::Unanswered;
 use crate::context::Context;
-pub use crate::context::handing_on::HandedOn;
+pub use crate::context::proxy::ProxiedRequest;
 use crate::members::link_pool::LinkPool;
 use crate::net::link::{Body, Greeting, Link, whole};
 
@@ -35,9 +35,9 @@ const DECLINED: StatusCode = StatusCode::MISDIRECTED_REQUEST;
 /// The status of a member that stopped before it had answered. The API never has it.
 const ABANDONED: StatusCode = StatusCode::RESET_CONTENT;
 
-/// Hands a request to the first member that takes it, beginning in this region.
-pub(crate) async fn hand_on(context: &Context, request: Request<Bytes>) -> Result<Response<Bytes>, Unanswered> {
-    let state = &context.handing_on;
+/// Proxies a request to the first member that takes it, beginning in this region.
+pub(crate) async fn proxy_request(context: &Context, request: Request<Bytes>) -> Result<Response<Bytes>, Unanswered> {
+    let state = &context.proxy;
     let pool = if request.headers().contains_key("prefer") { &state.pool_for_long_polls } else { &state.pool };
     for (node, address) in candidates(context) {
         let Some(link) = link_to(context, pool, node, &address).await else { continue };
@@ -79,18 +79,18 @@ async fn collect(body: Incoming) -> Option<Bytes> {
     Some(Limited::new(body, BODY_BYTES_MAX).collect().await.ok()?.to_bytes())
 }
 
-pub(crate) fn is_handed_on(request: &Request<Incoming>) -> bool {
+pub(crate) fn is_proxied(request: &Request<Incoming>) -> bool {
     request.uri().path().starts_with(PREFIX)
 }
 
-/// Has this node's API answer a request that a member has handed on.
+/// Answers a request that another member has proxied, with this node's API.
 pub(crate) async fn answer(context: &Context, request: Request<Incoming>) -> Response<Body> {
     let taking = async {
         let (mut head, body) = request.into_parts();
         head.uri = head.uri.path_and_query().map(PathAndQuery::as_str)?.strip_prefix(PREFIX)?.parse().ok()?;
         let request = Request::from_parts(head, collect(body).await?);
         let (reply, response) = oneshot::channel();
-        context.handing_on.taker.get()?.send(HandedOn { request, reply }).await.ok()?;
+        context.proxy.taker.get()?.send(ProxiedRequest { request, reply }).await.ok()?;
         response.await.unwrap_or_else(|_| Some(empty(ABANDONED)))
     };
     taking.await.unwrap_or_else(|| empty(DECLINED)).map(|body| whole(body.into()))

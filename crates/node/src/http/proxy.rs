@@ -1,13 +1,13 @@
-//! A node whose disk is full hands its clients' writes to the ledger to another member, and returns that member's response.
+//! A node whose disk is full proxies its clients' writes to the ledger to another member, and returns that member's response.
 //!
-//! Its own replica lacks those writes. So from the first on it refuses reads of the ledger, until it has caught up.
+//! Its own replica lacks those writes. So from the first proxied write on, it refuses reads of the ledger, until it has caught up.
 
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::{HeaderMap, Request, header};
 use plimsoll_cluster::consensus::{SubmitError, Unanswered};
-use plimsoll_cluster::members::handing_on::BODY_BYTES_MAX;
+use plimsoll_cluster::members::proxy::BODY_BYTES_MAX;
 use plimsoll_store::ledger::LedgerDisk;
 
 use super::access::Scope;
@@ -25,7 +25,7 @@ pub(crate) fn is_needed(app: &App) -> bool {
     app.cluster.as_ref().is_some_and(|cluster| !LedgerDisk::has_room_on(&app.free_bytes) && cluster.size() > 1)
 }
 
-pub(crate) async fn hand_on(app: App, request: Request<Body>) -> Result<Response, ApiError> {
+pub(crate) async fn proxy_request(app: App, request: Request<Body>) -> Result<Response, ApiError> {
     let cluster = app.cluster.as_ref().ok_or(SubmitError::NoMajority)?;
     let (head, body) = request.into_parts();
     // The other member checks the scope that the route needs. This check keeps strangers from filling the memory.
@@ -37,7 +37,7 @@ pub(crate) async fn hand_on(app: App, request: Request<Body>) -> Result<Response
     (*request.method_mut(), *request.uri_mut()) = (head.method, head.uri);
     *request.headers_mut() = without_first_hop(head.headers);
     let _marked = app.behind_mark.set().await.map_err(|_| disk_is_full())?;
-    match cluster.hand_on(request).await {
+    match cluster.proxy_request(request).await {
         Ok(response) => {
             if response.status().is_success()
                 && let Some(ledger) = &app.ledger

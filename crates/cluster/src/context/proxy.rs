@@ -1,4 +1,4 @@
-//! The state of `members::handing_on`.
+//! The state of `members::proxy`.
 
 use std::sync::OnceLock;
 
@@ -10,16 +10,16 @@ use crate::members::link_pool::LinkPool;
 
 /// A request of another member's client. A `reply` of `None` declines it, and promises that it had no effect.
 #[derive(Debug)]
-pub struct HandedOn {
+pub struct ProxiedRequest {
     pub request: Request<Bytes>,
     pub reply: oneshot::Sender<Option<Response<Bytes>>>,
 }
 
 #[derive(Default)]
-pub(crate) struct HandingOn {
+pub(crate) struct Proxy {
     pub(crate) pool: LinkPool,
     /// A connection has 64 streams. Workers that wait for a build must not hold up the renewals of leases.
     pub(crate) pool_for_long_polls: LinkPool,
     /// This node's API, once it serves.
-    pub(crate) taker: OnceLock<mpsc::Sender<HandedOn>>,
+    pub(crate) taker: OnceLock<mpsc::Sender<ProxiedRequest>>,
 }
