@@ -76,17 +76,24 @@ fn awaits_answers(context: &Context, now: Now) -> bool {
 }
 
 fn decide(context: &Context, now: Now) {
-    let step = now.step.filter(|step| compare(context, now).approves(*step));
-    // The fence goes by the time after the step, and is up before that time is used.
-    let time = step.map_or(now.time, |_| now.moment.steady.plus(now.moment.wall_ahead));
+    let approved_step = now.step.filter(|step| compare(context, now).approves(*step));
+    let time_after_step = match approved_step {
+        Some(_) => now.moment.steady.plus(now.moment.wall_ahead),
+        None => now.time,
+    };
     let before = context.projections.fence();
-    let after = next_fence(context, before, Now { time, ..now }, step);
-    // Another fence may have been set meanwhile, and must stay.
+    let after = next_fence(context, before, Now { time: time_after_step, ..now }, approved_step);
+    // A fence goes up before the clock follows the step, and comes down after it. So no write gets a stamp from a wrong time.
+    // Both changes replace only `before`: another fence may have been set meanwhile, and must stay.
     if after.is_some() {
         context.projections.replace_fence(before, after);
     }
-    step.into_iter().for_each(|step| context.clock.follow(step));
-    context.projections.replace_fence(before, after);
+    if let Some(step) = approved_step {
+        context.clock.follow(step);
+    }
+    if after.is_none() {
+        context.projections.replace_fence(before, None);
+    }
     if after != before {
         // While its time is wrong the node follows the feeds of all earlier releases.
         context.roster.notify();

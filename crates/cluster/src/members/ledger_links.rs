@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::consensus::{Asking, Peers, Timing, Unanswered};
 use crate::context::Context;
-use crate::members::link_pool::{LinkPool, Slot};
+use crate::members::link_pool::{LinkPool, Slot, Turn};
 use crate::members::roster::Peer;
 use crate::mutex::lock;
 use crate::net::link::{Link, LinkError};
@@ -59,10 +59,17 @@ pub(crate) struct LedgerLinks {
 /// How one request travels.
 struct Route {
     link: Link,
-    path: String,
-    time_max: Duration,
-    /// Which of the other routes it is, or `None` for the pool's connection.
-    fallback: Option<usize>,
+    kind: RouteKind,
+}
+
+#[derive(Clone, Copy)]
+enum RouteKind {
+    /// The ledger's own connection to the member.
+    Pooled,
+    /// The roster's connection to the member.
+    Roster(Turn),
+    /// The roster's connection to a third member, which relays the request.
+    Detour(Turn),
 }
 
 impl LedgerLinks {
@@ -77,7 +84,7 @@ impl LedgerLinks {
         };
         let address = self.context.roster.peer(node, address)??;
         let silence_max = self.timing().quorum + SILENCE_MARGIN;
-        let (own, fallback) = self.pool.with_slot(node, |slot| {
+        let (pooled, turn) = self.pool.with_slot(node, |slot| {
             give_up_dead_route(slot, silence_max);
             if slot.link.is_none() && slot.may_connect() {
                 slot.retry_at = Some(Instant::now() + RETRY);
@@ -86,28 +93,27 @@ impl LedgerLinks {
             slot.unanswered_since.get_or_insert_with(Instant::now);
             (slot.link.clone(), slot.fallback)
         });
-        if let Some(link) = own {
-            return Some(Route { link, path: "ledger".to_owned(), time_max: ANSWER_TIME_MAX, fallback: None });
+        if let Some(link) = pooled {
+            return Some(Route { link, kind: RouteKind::Pooled });
         }
-        let Some((link, path)) = self.fallback(node, fallback) else {
-            self.pool.with_slot(node, |slot| next_fallback(slot, fallback));
-            return None;
-        };
-        // A timeout gets a connection replaced, which the roster's may need. On a detour it would say nothing about the third member.
-        let time_max =
-            if path.starts_with(LEDGER_TO) { ANSWER_TIME_MAX } else { self.timing().commit + SILENCE_MARGIN };
-        Some(Route { link, path, time_max, fallback: Some(fallback) })
+        let route = self.fallback(node, turn);
+        if route.is_none() {
+            self.pool.with_slot(node, |slot| next_fallback(slot, turn));
+        }
+        route
     }
 
-    /// A route without the pool's connection. They take turns: the roster's connection first, and then the detours.
-    fn fallback(&self, node: NodeId, turn: usize) -> Option<(Link, String)> {
-        let (direct, others): (Vec<_>, Vec<_>) =
-            self.context.roster.links().into_iter().partition(|(other, _)| *other == node);
-        let can_relay = |link: &Link| link.version() >= PASSES_ON && !planted::has(Bug::NoDetour);
-        let detours = others.into_iter().filter(|(_, link)| can_relay(link));
-        let direct = direct.into_iter().map(|(_, link)| (link, "ledger".to_owned()));
-        let mut routes: Vec<_> = direct.chain(detours.map(|(_, link)| (link, format!("{LEDGER_TO}{node}")))).collect();
-        turn.checked_rem(routes.len()).map(|at| routes.swap_remove(at))
+    /// A route without the pool's connection.
+    fn fallback(&self, node: NodeId, turn: Turn) -> Option<Route> {
+        let mut routes = Vec::new();
+        for (member, link) in self.context.roster.links() {
+            if member == node {
+                routes.insert(0, Route { link, kind: RouteKind::Roster(turn) });
+            } else if link.version() >= PASSES_ON && !planted::has(Bug::NoDetour) {
+                routes.push(Route { link, kind: RouteKind::Detour(turn) });
+            }
+        }
+        turn.pick(routes)
     }
 
     fn connect(&self, node: NodeId, address: String) {
@@ -126,12 +132,23 @@ impl LedgerLinks {
         if *self.context.cut.borrow() || self.context.is_out_of_ledger() {
             return Err(Unanswered::NotHeard);
         }
-        let Route { link, path, time_max, fallback } = self.route(node).ok_or(Unanswered::NotHeard)?;
+        let Route { link, kind } = self.route(node).ok_or(Unanswered::NotHeard)?;
+        let path = match kind {
+            RouteKind::Pooled | RouteKind::Roster(_) => "ledger".to_owned(),
+            RouteKind::Detour(_) => format!("{LEDGER_TO}{node}"),
+        };
+        // A timeout gets a connection replaced, which the roster's may need. On a detour it would say nothing about the third member.
+        let time_max = match kind {
+            RouteKind::Roster(_) => self.timing().commit + SILENCE_MARGIN,
+            RouteKind::Pooled | RouteKind::Detour(_) => ANSWER_TIME_MAX,
+        };
         let answer = link.ask_for(&path, encode_question(&question), time_max, decode_answer).await;
-        self.pool.with_slot(node, |slot| match (&answer, fallback) {
-            (Ok(_), _) => slot.unanswered_since = None,
-            (Err(_), Some(failed)) => next_fallback(slot, failed),
-            (Err(_), None) => {}
+        self.pool.with_slot(node, |slot| {
+            if answer.is_ok() {
+                slot.unanswered_since = None;
+            } else if let RouteKind::Roster(failed) | RouteKind::Detour(failed) = kind {
+                next_fallback(slot, failed);
+            }
         });
         match &answer {
             Ok(_) => drop(lock(&self.without_ledger).remove(&node)),
@@ -152,9 +169,13 @@ fn give_up_dead_route(slot: &mut Slot, silence_max: Duration) {
         Some(link) => {
             // Fail pending requests now: some, such as a snapshot transfer, have long timeouts.
             link.abort();
-            // The roster's connection takes the same way through the network, so a detour comes first.
-            slot.fallback = usize::from(is_silent);
-            slot.retry_at = is_silent.then(|| Instant::now() + DETOUR_KEPT_FOR).or(slot.retry_at);
+            if is_silent {
+                // The roster's connection takes the same way through the network, so a detour comes first.
+                slot.fallback = Turn::FIRST_DETOUR;
+                slot.retry_at = Some(Instant::now() + DETOUR_KEPT_FOR);
+            } else {
+                slot.fallback = Turn::ROSTER;
+            }
             slot.unanswered_since = None;
         }
         None if is_silent => next_fallback(slot, slot.fallback),
@@ -163,9 +184,9 @@ fn give_up_dead_route(slot: &mut Slot, silence_max: Duration) {
 }
 
 /// Moves on from a route that has failed, unless another request has done so.
-fn next_fallback(slot: &mut Slot, failed: usize) {
+fn next_fallback(slot: &mut Slot, failed: Turn) {
     if slot.link.is_none() && slot.fallback == failed {
-        slot.fallback += 1;
+        slot.fallback = failed.next();
         slot.unanswered_since = None;
         slot.retry_at = slot.retry_at.filter(|at| *at <= Instant::now() + RETRY);
     }
@@ -237,7 +258,7 @@ impl Peers for LedgerLinks {
         Box::pin(async move {
             let (own, turn) = self.pool.with_slot(node, |slot| (slot.link.clone(), slot.fallback));
             // On a detour the third member answers: only the first hop is the leader's link.
-            let link = own.or_else(|| Some(self.fallback(node, turn)?.0));
+            let link = own.or_else(|| Some(self.fallback(node, turn)?.link));
             if let Some(link) = link.filter(|link| link.version() >= PASSES_ON) {
                 drop(link.ask("echo", vec![0; ECHO_BYTES], ANSWER_TIME_MAX).await);
             }

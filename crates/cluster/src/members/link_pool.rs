@@ -27,8 +27,27 @@ pub(crate) struct Slot {
     pub(crate) unanswered_since: Option<Instant>,
     /// The end of the back-off before the next attempt to connect.
     pub(crate) retry_at: Option<Instant>,
-    /// Which other route the ledger takes without `link`. It counts up whenever one fails.
-    pub(crate) fallback: usize,
+    /// The route that the ledger takes without `link`.
+    pub(crate) fallback: Turn,
+}
+
+/// Selects one of the fallback routes to a member. They take turns: the roster's connection first, and then each detour.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Turn(usize);
+
+impl Turn {
+    pub(crate) const ROSTER: Self = Self(0);
+    pub(crate) const FIRST_DETOUR: Self = Self::ROSTER.next();
+
+    pub(crate) const fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+
+    /// The route whose turn it is. After the last route, the first has its turn again.
+    pub(crate) fn pick<T>(self, mut routes: Vec<T>) -> Option<T> {
+        let index = self.0.checked_rem(routes.len())?;
+        Some(routes.swap_remove(index))
+    }
 }
 
 impl Slot {

@@ -1,5 +1,5 @@
-//! Makes sense of a position that another member has given to a reader: where to go on in this node's feed, and whether this node has all
-//! that the reader may have seen.
+//! Translates a position that another member has given to a reader. It finds where to continue in this node's feed, and whether this
+//! node has every fact that the reader may have seen.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,9 @@ use crate::projection::promises;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A time that no closed time ever reaches. Positions are released as text, and their format has no other way to say so.
+const NEVER_REACHED: UnixNanos = UnixNanos::new(u64::MAX);
 
 /// Why this node cannot tell what the reader of a position has seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -72,17 +75,17 @@ impl Cluster {
         }
     }
 
-    /// Whether a closed time names every member. One that it leaves out has joined since, and may have brought old facts.
+    /// Whether a closed time includes every member. A member that is missing has joined since, and may have brought old facts.
     pub fn all_members_are_in(&self, closed: &ClosedTime) -> bool {
         closed.includes(self.node())
             && self.context.roster.view(|peers| peers.keys().all(|node| closed.includes(*node)))
     }
 
-    /// What other members need to know of a reader that has seen this much, and has just been told something.
+    /// The part of a position that other members can use. `seen` covers the facts that the reader had before this response.
     pub fn portable(&self, seen: ClosedTime) -> Portable {
         let end = self.context.projections.progress();
-        // No closed time of the members of `seen` proves that the facts of another one are there.
-        let latest = if self.all_members_are_in(&seen) { end.latest } else { UnixNanos::new(u64::MAX) };
+        // If a member has joined since `seen`, no closed time of the earlier members covers its facts.
+        let latest = if self.all_members_are_in(&seen) { end.latest } else { NEVER_REACHED };
         Portable { seen, end: end.durable, latest }
     }
 
@@ -94,7 +97,7 @@ impl Cluster {
         Ok(Position { sequence, ..projections.position() })
     }
 
-    /// Whether every fact is known to be here that the other member had when it gave the position.
+    /// Whether this node is sure to have every fact that the peer had when it gave the position.
     pub fn has_reached(&self, position: PeerPosition<'_>) -> bool {
         let PeerPosition { end, portable: Portable { seen, latest, .. } } = position;
         let covers_end =
