@@ -40,12 +40,12 @@ pub(super) enum Unusable {
 impl KeySet {
     /// Leaves out the keys that it cannot use: real sets also have keys for encryption, and curves of all kinds. An empty set is
     /// valid: the issuer has withdrawn its keys.
-    pub(super) fn parse(document: &[u8]) -> Result<Self, String> {
+    pub(super) fn parse(document: &[u8]) -> Result<Self, serde_json::Error> {
         #[derive(Deserialize)]
         struct Document {
             keys: Vec<Value>,
         }
-        let Document { keys } = serde_json::from_slice(document).map_err(|_| "the answer is no JWK set")?;
+        let Document { keys } = serde_json::from_slice(document)?;
         let mut set = Self::default();
         for entry in keys {
             let id = entry["kid"].as_str().map(str::to_owned);
