@@ -43,7 +43,7 @@ impl NodeControl {
         (Self(orders), taken)
     }
 
-    /// Ends the node at a place without a word to anybody, as a loss of power does.
+    /// Kills the node at this index without a graceful shutdown, as a power cut does.
     pub(super) async fn kill(&self, place: usize) -> Result<(), Failure> {
         self.order(Task::Kill { place }).await
     }

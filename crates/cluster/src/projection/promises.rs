@@ -54,7 +54,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         let closed = closed_time(&context);
         if closed != *lock(&context.closed_time) {
             lock(&context.closed_time).clone_from(&closed);
-            // An older closed time is as true.
+            // A failed write is harmless: the stored time is older, but still valid.
             if let Err(error) = context.projections.store_closed_time(&closed).await {
                 tracing::debug!(%error, "cannot store the closed time");
             }

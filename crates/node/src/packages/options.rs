@@ -32,7 +32,7 @@ pub struct PackageOptions {
 pub struct RetentionClasses(Vec<(RetentionClass, Option<Duration>)>);
 
 impl RetentionClasses {
-    /// Until when a package of a class is kept that is made now, with `None` for ever; `None` where there is no such class.
+    /// The expiry time of a new package in this retention class. `Some(None)` means that it never expires, and `None` that the class is unknown.
     #[must_use]
     pub fn expires_at(&self, class: &RetentionClass, now: UnixNanos) -> Option<Option<UnixNanos>> {
         let (_, time) = self.0.iter().find(|(name, _)| name == class)?;

@@ -87,7 +87,8 @@ impl Graph {
         Ok(heads)
     }
 
-    /// What the next fetch adds to, and whether that is nothing: on request, or because too much of what is stored is out of reach.
+    /// Returns the commits that the next fetch extends, and `true` if it must start from scratch: on request, or because too many stored
+    /// commits are unreachable.
     pub(super) async fn base(&self, wants_afresh: bool) -> (Fetched, bool) {
         let fetched = self.fetched.lock().await;
         if wants_afresh || fetched.commits.len() > 2 * self.history().commit_count() + UNREACHABLE_COMMITS_SLACK {

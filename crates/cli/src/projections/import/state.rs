@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::order::HeldArtifacts;
 use crate::failure::Failure;
 
-/// The only version that can be gone on with. The first one did not know the node.
+/// The only version of the file from which an import can resume.
 const VERSION: u32 = 2;
 
 /// How far an import came, and where.

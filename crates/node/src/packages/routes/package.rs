@@ -27,7 +27,7 @@ use crate::packages::state::Packages;
 /// How often a manifest is made anew because files came in meanwhile.
 const TRIES_MAX: usize = 8;
 
-/// Until when a package of a class is kept that is made now.
+/// The expiry time of a new package in this retention class.
 fn expires_at(packages: &Packages, class: &RetentionClass, now: UnixNanos) -> Result<Option<UnixNanos>, ApiError> {
     let classes = &packages.options.classes;
     classes.expires_at(class, now).ok_or_else(|| {
