@@ -14,7 +14,7 @@ use plimsoll_tests::node::{Node, Start, binary};
 use plimsoll_tests::root;
 use serde_json::Value;
 
-use crate::tidy::tracked;
+use plimsoll_tidy::tracked;
 
 const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 

@@ -58,7 +58,7 @@ fn only_the_simulation_turns_planted_bugs_on() {
 #[test]
 fn each_planted_bug_is_in_the_product_and_documented() {
     let mut product = String::new();
-    for path in crate::tidy::tracked(&["rs"]) {
+    for path in plimsoll_tidy::tracked(&["rs"]) {
         if path.starts_with("crates/") && path != DECLARATIONS {
             product.push_str(&fs::read_to_string(root().join(&path)).unwrap());
         }

@@ -63,6 +63,25 @@ pub fn root() -> PathBuf {
     here.ancestors().nth(2).expect("tests/tidy lies two folders below the root").to_path_buf()
 }
 
+/// The files that git tracks or would track, with one of these extensions. Without extensions, all such files.
+///
+/// # Panics
+/// If git cannot list the files.
+#[must_use]
+pub fn tracked(extensions: &[&str]) -> Vec<String> {
+    let root = root();
+    let mut git = Command::new("git");
+    git.args(["ls-files", "--cached", "--others", "--exclude-standard"]).current_dir(&root);
+    let output = git.output().expect("git is installed");
+    assert!(output.status.success(), "git ls-files: {}", String::from_utf8_lossy(&output.stderr));
+    let mut files: Vec<String> = String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect();
+    if !extensions.is_empty() {
+        files.retain(|file| extensions.iter().any(|extension| file.ends_with(&format!(".{extension}"))));
+    }
+    files.retain(|file| root.join(file).is_file());
+    files
+}
+
 /// Runs a command, by default in the root of the workspace. Its output goes to that of this process.
 ///
 /// # Errors

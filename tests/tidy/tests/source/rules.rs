@@ -4,20 +4,22 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use plimsoll_tests::machine::command;
-use plimsoll_tests::root;
+use plimsoll_tidy::{root, tracked};
 
 /// The most lines of a source file, its tests not counted.
 const LINES_MAX: usize = 500;
 
-/// The files git tracks or would track, with one of these endings; all of them where none is given.
-pub(crate) fn tracked(endings: &[&str]) -> Vec<String> {
-    let root = root();
-    let listed =
-        command("git", &["-C", &root.to_string_lossy(), "ls-files", "--cached", "--others", "--exclude-standard"])
-            .unwrap();
-    let fits = |path: &&str| endings.is_empty() || endings.iter().any(|ending| path.ends_with(&format!(".{ending}")));
-    listed.lines().filter(fits).filter(|path| root.join(path).is_file()).map(str::to_owned).collect()
+/// Only a module with a body ends the count. A line such as `#[cfg(test)] mod tests;` can stand at the top of a file.
+fn lines_before_tests(text: &str) -> usize {
+    let lines: Vec<&str> = text.lines().collect();
+    let begins_tests = |pair: &[&str]| pair[0] == "#[cfg(test)]" && pair[1].contains("mod ") && pair[1].ends_with('{');
+    lines.windows(2).position(begins_tests).unwrap_or(lines.len())
+}
+
+#[test]
+fn lines_below_the_declaration_of_a_test_module_count() {
+    assert_eq!(lines_before_tests("#[cfg(test)]\nmod tests;\nfn a() {}\n"), 3);
+    assert_eq!(lines_before_tests("fn a() {}\n#[cfg(test)]\nmod tests {\n}\n"), 1);
 }
 
 #[test]
@@ -25,7 +27,7 @@ fn no_source_file_exceeds_the_line_limit() {
     let mut long = Vec::new();
     for path in tracked(&["rs"]) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
-        let lines = text.lines().take_while(|line| !line.starts_with("#[cfg(test)]")).count();
+        let lines = lines_before_tests(&text);
         let is_test = path.starts_with("tests/") || path.contains("/tests/") || path.ends_with("tests.rs");
         let is_generated = text.starts_with("// This file is @generated");
         if lines > LINES_MAX && !is_test && !is_generated && !path.ends_with("conformance.rs") {
@@ -40,7 +42,7 @@ fn nothing_is_left_unfinished() {
     let unfinished = ["TODO", "FIXME", "XXX", "todo!(", "unimplemented!(", "#[ignore", "allow(dead_code"];
     let mut found = Vec::new();
     for path in tracked(&["rs", "toml", "md", "yaml"]) {
-        if path == "tests/it/tidy.rs" || path == "Cargo.toml" {
+        if path == file!() || path == "Cargo.toml" {
             continue;
         }
         let text = fs::read_to_string(root().join(&path)).unwrap();
@@ -54,7 +56,7 @@ fn no_file_names_the_machine_it_was_written_on() {
     let paths = ["/home/", "/root/", "/Users/"];
     let mut found = Vec::new();
     for path in tracked(&["rs", "toml", "md", "yaml", "json", "ndjson", "service", "yml"]) {
-        if path == "tests/it/tidy.rs" {
+        if path == file!() {
             continue;
         }
         let text = fs::read_to_string(root().join(&path)).unwrap();

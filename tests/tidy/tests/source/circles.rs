@@ -5,9 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use plimsoll_tests::root;
-
-use crate::tidy::tracked;
+use plimsoll_tidy::{root, tracked};
 
 /// A file, by the names of its modules below the crate.
 type Module = Vec<String>;

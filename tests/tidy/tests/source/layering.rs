@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use plimsoll_tests::machine::command;
-use plimsoll_tests::root;
+use plimsoll_tidy::{cargo, root, tracked};
 use serde_json::Value;
 
 /// For each crate, the crates of the workspace it may depend on.
@@ -22,7 +21,10 @@ const MAP: &[(&str, &[&str])] = &[
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
     ("plimsoll-cli", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
-    ("plimsoll-tests", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-wire"]),
+    (
+        "plimsoll-tests",
+        &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-store", "plimsoll-tidy", "plimsoll-wire"],
+    ),
     ("plimsoll-released", &["plimsoll-client", "plimsoll-node", "plimsoll-sim"]),
     ("plimsoll-test-clock", &[]),
     ("plimsoll-tidy", &[]),
@@ -52,8 +54,10 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
 
 #[test]
 fn crates_have_only_the_dependencies_in_the_architecture_map() {
-    let output = command("cargo", &["metadata", "--format-version", "1", "--no-deps", "--offline"]).unwrap();
-    let metadata: Value = serde_json::from_str(&output).unwrap();
+    let arguments = ["metadata", "--format-version", "1", "--no-deps", "--offline"];
+    let output = cargo().args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
     let mut edges = BTreeMap::new();
     for package in metadata["packages"].as_array().unwrap() {
         let dependencies = package["dependencies"].as_array().unwrap().iter();
@@ -87,7 +91,7 @@ fn the_domain_crate_has_only_pure_dependencies() {
 #[test]
 fn each_borrowed_type_stays_behind_one_module() {
     let mut found = Vec::new();
-    for path in crate::tidy::tracked(&["rs"]) {
+    for path in tracked(&["rs"]) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
         for (word, places) in ONLY_HERE {
             let allowed = places.iter().any(|place| path.starts_with(place)) || !path.starts_with("crates/");
@@ -117,7 +121,7 @@ fn the_http_layer_of_the_node_names_no_product() {
         "whereabouts",
     ];
     let mut found = Vec::new();
-    let files = crate::tidy::tracked(&["rs"]).into_iter();
+    let files = tracked(&["rs"]).into_iter();
     for path in files.filter(|path| path.starts_with("crates/node/src/http/") && !path.contains("tests")) {
         let text = fs::read_to_string(root().join(&path)).unwrap();
         let names = |product: &&&str| text.lines().any(|line| names_path(line, &format!("crate::{product}")));
