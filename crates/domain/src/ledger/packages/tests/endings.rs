@@ -71,7 +71,9 @@ fn a_deleted_package_is_removed_at_once_and_leaves_a_permanent_tombstone() {
 fn an_expired_package_can_be_deleted() {
     let mut ledger = ledger_with_expired();
     ledger.tell(Command::Delete(PACKAGE)).unwrap();
+    assert_eq!(ledger.tell(restore(40)), Err(Refusal::NotThere));
     ledger.tell(drop_files(PACKAGE, &["a", "b"])).unwrap();
+    assert_eq!(ledger.state.row(&Key::Package(PACKAGE)), Ok(None));
 }
 
 /// A clock that was far ahead for a moment has stamped an event. All later ones have its time, until the clock comes there.
