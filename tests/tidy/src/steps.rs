@@ -114,11 +114,15 @@ fn documentation(depth: Depth) -> Result<(), Trouble> {
 
 /// The other steps compile the whole workspace, with each feature that any of its packages asks of a library.
 ///
-/// For each program, all our crates are checked once more. So only `--long` checks the simulator.
+/// For each program, all our crates are checked once more. So only `--long` checks the simulator, and the feature `otlp`.
 fn shipped(depth: Depth) -> Result<(), Trouble> {
-    let check = |package| run(cargo().args(["check", "--quiet", "--locked", "--package", package]));
-    check("plimsoll-cli")?;
-    if depth == Depth::Long { check("plimsoll-sim") } else { Ok(()) }
+    let check = |selection: &[&str]| run(cargo().args(["check", "--quiet", "--locked"]).args(selection));
+    check(&["--package", "plimsoll-cli"])?;
+    if depth == Depth::Long {
+        check(&["--package", "plimsoll-sim"])?;
+        check(&["--package", "plimsoll-cli", "--features", "otlp", "--all-targets"])?;
+    }
+    Ok(())
 }
 
 /// The tests compile and run the targets. Only the long run checks the fuzzer's programs, which are one line each.
