@@ -20,7 +20,7 @@ const MARK_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct BehindMark {
     /// `None` without a data directory.
     path: Option<PathBuf>,
-    /// Each write that is being handed on has a read lock.
+    /// Each write that is being proxied has a read lock.
     in_use: RwLock<()>,
     /// Whether the file is on the disk.
     is_set: AtomicBool,

@@ -226,7 +226,7 @@ impl Api {
         }
     }
 
-    /// Answers the requests that other members hand on, until they stop. A node whose disk is full, or whose ledger is down, declines them.
+    /// Answers the requests that other members proxy, until they stop. A node whose disk is full, or whose ledger is down, declines them.
     pub(crate) async fn serve_proxied(self, mut requests: mpsc::Receiver<ProxiedRequest>) {
         let answer = async |ProxiedRequest { request, mut reply }: ProxiedRequest| {
             let app = &self.observer.app;
