@@ -32,7 +32,7 @@ class World:
             if not shutil.which(tool):
                 cannot_run(f"{tool} is not on PATH")
         self.network = Network()
-        self.network.ip("link add wan up type bridge", "address add 192.168.0.254/24 dev wan")
+        self.network.add_gateway("wan", "192.168.0.254")
         forward(self.network, True)
         return self
 

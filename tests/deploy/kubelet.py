@@ -109,6 +109,10 @@ class Network:
     def ip(self, *commands):
         subprocess.run([*self.enter, "ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
 
+    def add_gateway(self, name, address):
+        """Adds a bridge. Its MAC address is fixed: by default it is a port's, and changes when that port goes."""
+        self.ip(f"link add {name} address 02:00:00:00:00:01 up type bridge", f"address add {address}/24 dev {name}")
+
     def socket(self):
         """A socket stays in the namespace in which its thread has created it."""
         setns = ctypes.CDLL(None).setns
@@ -154,7 +158,7 @@ class Machine:
         self.folder.mkdir()
         (self.folder / "hosts").touch()
         self.switch = self.new_network()
-        self.switch.ip("link add switch up type bridge", f"address add {self.address}/24 dev switch")
+        self.switch.add_gateway("switch", self.address)
         return self
 
     def __exit__(self, *_):
