@@ -109,7 +109,9 @@ impl Ledger {
         let purged = self.meta(layout::PURGED, decode_log_place)?;
         let last = self.engine.scan(Table::LedgerLog, KeyRange::prefix(&[]), Direction::Backward).next().transpose()?;
         let last = last.map(|(_, value)| decode_log_entry(&value)).transpose()?;
-        Ok(LogEnds { purged, last: last.map(|entry| entry.place).or(purged) })
+        // A crash during a purge leaves entries behind that count as purged. After a snapshot, even the last one may be among them.
+        let is_kept = |place: &LogPlace| purged.is_none_or(|purged| place.index > purged.index);
+        Ok(LogEnds { purged, last: last.map(|entry| entry.place).filter(is_kept).or(purged) })
     }
 
     /// Entries of the log from an index up to another one, which is not among them: all, or the first few, of `bytes_max` and one

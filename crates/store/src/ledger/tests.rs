@@ -9,7 +9,7 @@ use plimsoll_domain::ledger::{
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::ledger::{
     Ballot, Entry, FormerLedger, LogBody, LogEntry, LogPlace, RecordedEvent, Seats, StoredApplied, StoredSeat,
-    TextPart, encode_entry,
+    TextPart, encode_entry, encode_log_place,
 };
 use tempfile::TempDir;
 
@@ -17,7 +17,7 @@ use super::*;
 use crate::engine::fjall::Fjall;
 use crate::engine::memory::Memory;
 use crate::engine::redb::Redb;
-use crate::engine::{Engine, EngineOptions, Plane};
+use crate::engine::{Batch, Engine, EngineOptions, Plane, Table};
 
 const OPTIONS: EngineOptions = EngineOptions { cache_bytes: 1 << 20 };
 
@@ -223,6 +223,25 @@ fn the_log_is_cut_at_both_ends() {
         assert!(indexes.eq(6..15));
         writer.purge(place(14)).unwrap();
         assert_eq!(writer.ledger().log_ends().unwrap(), LogEnds { purged: Some(place(14)), last: Some(place(14)) });
+    });
+}
+
+/// openraft refuses to start if the log ends before its purged part does.
+#[test]
+fn entries_that_a_crash_has_left_behind_in_a_purge_do_not_count() {
+    on_all(|open| {
+        let mut writer = LedgerWriter::open(open()).unwrap();
+        let blank = |index| LogEntry { place: place(index), body: LogBody::Blank };
+        writer.append(&(1..=9).map(blank).collect::<Vec<_>>()).unwrap();
+        let mut first_step = Batch::default();
+        first_step.put(Table::LedgerMeta, layout::PURGED.to_vec(), encode_log_place(&place(39)));
+        writer.commit(first_step).unwrap();
+        assert_eq!(writer.ledger().log_ends().unwrap(), LogEnds { purged: Some(place(39)), last: Some(place(39)) });
+
+        writer.append(&[blank(40), blank(41)]).unwrap();
+        assert_eq!(writer.ledger().log_ends().unwrap().last, Some(place(41)));
+        writer.purge(place(40)).unwrap();
+        assert_eq!(writer.ledger().log_entries(0, 100, usize::MAX).unwrap(), [blank(41)]);
     });
 }
 
