@@ -4,6 +4,7 @@
 mod deployments;
 mod git_logs;
 mod ledger;
+mod lost_members;
 mod pulling;
 mod queues;
 mod whereabouts;
@@ -34,6 +35,9 @@ use crate::workload::{Follower, now};
 /// How long the judge waits for an answer, and before it asks again.
 const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// How long a node may stay fenced once most members can confirm its clock.
+const UNFENCED_WITHIN: Duration = Duration::from_secs(30);
 
 /// How often each node is asked for a write that it should take.
 const WRITES_MAX: u32 = 5;
@@ -109,7 +113,12 @@ impl Judge {
             sleep(PAUSE).await;
         }
         let (begun, calm) = (now(), self.plan.scenario.calm);
-        if timeout(calm, self.agreeing()).await.is_err() {
+        let mut agrees = timeout(calm, self.agreeing()).await.is_ok();
+        if !agrees && self.has_fence_without_quorum().await {
+            self.forget_lost_members().await;
+            agrees = timeout(UNFENCED_WITHIN, self.agreeing()).await.is_ok();
+        }
+        if !agrees {
             let after = calm.as_secs();
             let states = self.states().await.join("; ");
             let trouble =

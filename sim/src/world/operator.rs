@@ -160,7 +160,7 @@ async fn members(host: u8, weather: &Weather) -> Vec<Value> {
 }
 
 /// Forgets those that were at the address of a host, and were replaced by the one that is there now.
-async fn forget(host: u8, member: &Host, weather: &Weather) {
+pub(super) async fn forget(host: u8, member: &Host, weather: &Weather) {
     let members = members(host, weather).await;
     let address = address_of(member.number, HTTP_PORT).to_string();
     let current = member.node_id();
