@@ -12,7 +12,7 @@ use crate::root;
 /// Where the trace is not there.
 #[must_use]
 pub fn real() -> Vec<Value> {
-    let path = root().join("crates/cli/data/submitqueue.ndjson");
+    let path = root().join("crates/commands/data/submitqueue.ndjson");
     let text = fs::read_to_string(path).expect("the trace comes with the product");
     text.lines().map(|line| serde_json::from_str(line).expect("each line is a transition")).collect()
 }

@@ -118,7 +118,7 @@ fn check_order(node: &Node) {
 #[test]
 fn the_real_trace_is_imported_and_importing_it_again_changes_nothing() {
     let (node, _data) = node();
-    let trace = root().join("crates/cli/data/submitqueue.ndjson");
+    let trace = root().join("crates/commands/data/submitqueue.ndjson");
     let counts = |run: &Run| {
         let sum = run.json();
         ["accepted", "repeated", "refused"].map(|name| sum[name].as_u64().unwrap())

@@ -120,7 +120,7 @@ fn shipped(depth: Depth) -> Result<(), Trouble> {
     check(&["--package", "plimsoll-cli"])?;
     if depth == Depth::Long {
         check(&["--package", "plimsoll-sim"])?;
-        check(&["--package", "plimsoll-cli", "--features", "otlp", "--all-targets"])?;
+        check(&["--package", "plimsoll-commands", "--features", "otlp", "--all-targets"])?;
     }
     Ok(())
 }

@@ -14,8 +14,8 @@ fn main() -> ExitCode {
 
 fn tidy_up() -> Result<(), Trouble> {
     run(cargo().args(["fmt", "--all"]))?;
-    // The tests of the program have the reference of its commands.
-    let golden_tests = ["test", "--quiet", "--test", "e2e", "--bin", "plimsoll", "golden"];
+    // The unit tests of the commands have their reference.
+    let golden_tests = ["test", "--quiet", "--test", "e2e", "--lib", "golden"];
     // `cargo verify` usually follows, and reuses this build.
     run(cargo_with_clippy().env("PLIMSOLL_GOLDEN", "write").args(golden_tests))
 }

@@ -19,7 +19,8 @@ const MAP: &[(&str, &[&str])] = &[
         &["plimsoll-cluster", "plimsoll-dial", "plimsoll-domain", "plimsoll-scm", "plimsoll-store", "plimsoll-wire"],
     ),
     ("plimsoll-client", &["plimsoll-dial", "plimsoll-domain", "plimsoll-wire"]),
-    ("plimsoll-cli", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
+    ("plimsoll-commands", &["plimsoll-client", "plimsoll-domain", "plimsoll-node", "plimsoll-scm"]),
+    ("plimsoll-cli", &["plimsoll-commands"]),
     ("plimsoll-sim", &["plimsoll-domain", "plimsoll-node", "plimsoll-scm", "plimsoll-wire"]),
     (
         "plimsoll-tests",
@@ -36,8 +37,8 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
     ("redb::", &["crates/store/src/engine/redb.rs"]),
     ("fjall::", &["crates/store/src/engine/fjall"]),
     ("bincode::", &["crates/wire/src/record", "crates/wire/src/peer.rs"]),
-    ("SystemTime", &["crates/node/src/platform.rs", "crates/client/src/unique_id.rs", "crates/cli/src/bench"]),
-    ("axum::", &["crates/node/src", "crates/cli/src/bench"]),
+    ("SystemTime", &["crates/node/src/platform.rs", "crates/client/src/unique_id.rs", "crates/commands/src/bench"]),
+    ("axum::", &["crates/node/src", "crates/commands/src/bench"]),
     ("foca::", &["crates/cluster/src/members/failure_detector"]),
     (
         "rustls::",
@@ -49,7 +50,7 @@ const ONLY_HERE: &[(&str, &[&str])] = &[
         ],
     ),
     ("rcgen::", &["crates/cluster/src/net/tls", "crates/scm/tests"]),
-    ("anyhow::", &["crates/cli/src"]),
+    ("anyhow::", &["crates/commands/src"]),
 ];
 
 #[test]
